@@ -124,7 +124,7 @@ impl MeshParts {
         self.retry(|| async { self.get_stream(name).await?.try_fold(Vec::new(), append).await }).await
     }
 
-    async fn get_stream(&self, name: &str) -> Result<Body> {
+    pub async fn get_stream(&self, name: &str) -> Result<Body> {
         match self.peer.get(object_name(name)?, None).await {
             Err(Error::NotFound { what, .. }) => Err(Error::not_found(what, "see what there is with Mesh::list")),
             found => Ok(found?.1),
@@ -156,7 +156,10 @@ fn files_at(name: &str, root: &Path) -> Result<Vec<(ObjectName, PathBuf)>> {
         let not_text = || Error::invalid(format!("the file name '{}' is not UTF-8", path.display()), "rename it");
         let full = match entry.depth() == 0 && name.contains('/') && !name.ends_with('/') {
             true => name.to_owned(),
-            false => format!("{}/{}", name.trim_end_matches('/'), below.to_str().ok_or_else(not_text)?),
+            false => {
+                let below = below.to_str().ok_or_else(not_text)?.replace(std::path::MAIN_SEPARATOR, "/");
+                format!("{}/{below}", name.trim_end_matches('/'))
+            }
         };
         files.push((object_name(&full)?, path.to_owned()));
     }

@@ -1,5 +1,7 @@
 //! TCP as links use it: counted, with keepalive, then encrypted and multiplexed.
 
+mod options;
+
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -17,7 +19,7 @@ use libp2p::core::upgrade::Version;
 use libp2p::identity::Keypair;
 use libp2p::tcp;
 use shoal_types::Result;
-use socket2::{SockRef, TcpKeepalive};
+use socket2::SockRef;
 use tokio_util::io::poll_read_buf;
 
 use crate::Limits;
@@ -27,11 +29,6 @@ use crate::tls::Tls;
 
 /// One system call reads up to this many bytes. TLS asks for only 4 KiB at a time.
 const READ_BYTES_MAX: usize = 256 << 10;
-
-/// What the kernel holds beyond the bytes that are on their way. By default it takes megabytes, and a short message
-/// waits behind all of them.
-#[cfg(target_os = "linux")]
-const UNSENT_BYTES_MAX: u32 = 64 << 10;
 
 /// What has passed through all sockets of this peer, and who was turned away.
 #[derive(Default)]
@@ -71,17 +68,8 @@ struct Socket {
 
 impl Socket {
     fn new(stream: tcp::tokio::TcpStream, silence: Duration, counters: Arc<Counters>) -> Self {
-        // A host that vanished sends nothing, not even a reset: let the kernel
-        // ask, and give up on what nobody acknowledges. A socket on which this
-        // fails is merely slower to break.
-        let socket = SockRef::from(&stream.0);
-        let keepalive =
-            TcpKeepalive::new().with_time(silence / 2).with_interval((silence / 8).max(Duration::from_secs(1)));
-        let set = socket.set_tcp_keepalive(&keepalive);
-        #[cfg(target_os = "linux")]
-        let set =
-            set.and(socket.set_tcp_user_timeout(Some(silence))).and(socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX));
-        if let Err(error) = set {
+        // A socket on which this fails is merely slower to break.
+        if let Err(error) = options::configure(&SockRef::from(&stream.0), silence) {
             tracing::debug!(%error, "keepalive could not be set");
         }
         let [reading, writing] = Throttle::pair();

@@ -1,10 +1,10 @@
 //! The files of a data directory that every peer has beside its store: its identity and its mesh's secret.
 
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use shoal_store::file_system;
 use shoal_types::{Error, Result, SecretText};
 
 use super::OsRng;
@@ -19,7 +19,7 @@ pub struct DataDir<'a>(pub &'a Path);
 impl DataDir<'_> {
     /// Creates the directory, accessible only to its owner.
     pub fn create(self) -> Result<()> {
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(self.0).map_err(|error| match error.kind() {
+        file_system::create_private_dir(self.0).map_err(|error| match error.kind() {
             ErrorKind::AlreadyExists => Error::invalid(format!("'{}' is no directory", self.0.display()), ""),
             _ => file_error("make the directory", self.0, &error),
         })
@@ -96,20 +96,20 @@ pub fn read_bounded(path: &Path) -> Result<Option<Vec<u8>>> {
 pub fn write_private(path: &Path, bytes: &[u8]) -> Result<()> {
     let fail = |error: std::io::Error| file_error("write", path, &error);
     let temporary = path.with_extension(format!("{}.tmp", std::process::id()));
-    let written =
-        OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary).and_then(|mut file| {
-            file.set_permissions(Permissions::from_mode(0o600))?;
-            file.write_all(bytes)?;
-            file.sync_all()
-        });
-    written.and_then(|()| fs::rename(&temporary, path)).map_err(|error| {
+    let written = file_system::open_private(&temporary, true).and_then(|mut file| {
+        file_system::make_private(&temporary)?;
+        file.set_len(0)?;
+        file.write_all(bytes)?;
+        file.sync_all()
+    });
+    written.and_then(|()| file_system::rename(&temporary, path)).map_err(|error| {
         let _ = fs::remove_file(&temporary);
         fail(error)
     })?;
     // Sync the directory to make the rename durable. A peer that lost its key in a crash would be a
     // stranger to its mesh.
     match path.parent() {
-        Some(dir) => File::open(dir).and_then(|dir| dir.sync_all()).map_err(fail),
+        Some(dir) => file_system::sync_dir(dir).map_err(fail),
         None => Ok(()),
     }
 }

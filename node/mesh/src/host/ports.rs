@@ -5,7 +5,6 @@
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
-use std::os::fd::OwnedFd;
 
 /// The default port for other peers.
 pub const PEERS_PORT: u16 = 7400;
@@ -16,8 +15,13 @@ const TRIED_MAX: u16 = 16;
 /// A choice of port that no other peer of this machine makes while this value lives. Keep it until the port is bound.
 pub struct Reserved<T> {
     pub value: T,
-    lock: Option<OwnedFd>,
+    lock: Option<PortLock>,
 }
+
+#[cfg(target_os = "linux")]
+type PortLock = std::os::unix::net::UnixDatagram;
+#[cfg(not(target_os = "linux"))]
+type PortLock = std::fs::File;
 
 /// Returns the `given` address, or else the first free port from `usual` on, or `usual` itself if none is free.
 pub fn first_free(given: Option<SocketAddr>, ip: IpAddr, usual: u16) -> Reserved<SocketAddr> {
@@ -48,21 +52,21 @@ pub fn listening_addresses(given: Option<SocketAddr>) -> Reserved<Vec<SocketAddr
 
 /// An abstract socket has the scope of a port, the network namespace, and leaves no file.
 #[cfg(target_os = "linux")]
-fn lock_port(port: u16) -> io::Result<OwnedFd> {
+fn lock_port(port: u16) -> io::Result<PortLock> {
     use std::os::linux::net::SocketAddrExt;
     use std::os::unix::net::{SocketAddr, UnixDatagram};
 
     let socket = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(format!("shoal-port-{port}"))?)?;
     socket.shutdown(std::net::Shutdown::Both)?;
-    Ok(socket.into())
+    Ok(socket)
 }
 
 #[cfg(not(target_os = "linux"))]
-fn lock_port(port: u16) -> io::Result<OwnedFd> {
+fn lock_port(port: u16) -> io::Result<PortLock> {
     let path = std::env::temp_dir().join(format!("shoal-port-{port}.lock"));
-    let file = std::fs::File::options().create(true).append(true).open(path)?;
+    let file = std::fs::File::options().create(true).write(true).truncate(false).open(path)?;
     file.try_lock()?;
-    Ok(file.into())
+    Ok(file)
 }
 
 #[cfg(test)]

@@ -3,7 +3,9 @@
 mod cgroup;
 mod clock;
 mod machine;
-mod posix;
+#[cfg_attr(unix, path = "system/posix.rs")]
+#[cfg_attr(windows, path = "system/windows.rs")]
+mod os;
 mod process;
 mod rng;
 mod spawner;
@@ -12,6 +14,7 @@ use shoal_types::{PeerId, PeerInfo};
 
 pub(crate) use clock::SystemClock;
 pub use machine::{HOST_NAME_VAR, cores, host_name, machine, memory_bytes};
+pub(crate) use os::{raise_open_files_limit, user_data_dir};
 pub(crate) use process::process_usage;
 pub use rng::OsRng;
 pub(crate) use spawner::TokioSpawner;

@@ -17,6 +17,7 @@ use bytes::Bytes;
 use shoal_ports::{Disk, DiskFile};
 use shoal_types::{ChunkId, Error, Layout, ReplicationFactor, Result, SliceProof};
 
+use crate::file_system::MEDIUM_ERRORS;
 use crate::health::{Health, is_full};
 use cache::Cache;
 use index::{Entry, Index};
@@ -438,10 +439,7 @@ fn is_of_the_copy(error: &io::Error) -> bool {
 
 /// Whether it is about the medium under the copy.
 fn is_of_the_medium(error: &io::Error) -> bool {
-    /// `EIO` of Linux, macOS and the BSDs: the medium could not be read. And of
-    /// Linux `EBADMSG` and `EUCLEAN`: the file system finds its own data bad.
-    const CODES: &[i32] = if cfg!(target_os = "linux") { &[5, 74, 117] } else { &[5] };
-    error.raw_os_error().is_some_and(|code| CODES.contains(&code))
+    error.raw_os_error().is_some_and(|code| MEDIUM_ERRORS.contains(&code))
 }
 
 /// The range's bytes, cut to the chunk. Less than half is copied: a small

@@ -30,6 +30,7 @@
 mod ballast;
 mod chunks;
 mod config;
+pub mod file_system;
 mod health;
 mod local_disk;
 mod registers;

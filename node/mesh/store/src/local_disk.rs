@@ -3,15 +3,14 @@
 mod direct;
 mod lock;
 
-use std::fs::{DirBuilder, File, OpenOptions, Permissions};
+use std::fs::File;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Component, Path, PathBuf};
 
-use rustix::buffer::spare_capacity;
-use rustix::io::{pread, retry_on_intr};
 use shoal_ports::{Disk, DiskFile};
 use shoal_types::{Error, Result};
+
+use crate::file_system::{self, DirectoryId};
 
 /// A directory that no other process uses as long as this value lives.
 ///
@@ -19,19 +18,13 @@ use shoal_types::{Error, Result};
 /// memory maps, since a bad sector under one kills the process.
 pub struct LocalDisk {
     root: PathBuf,
-    /// The file system and the number of the directory there: another that is
-    /// put in its place has others.
-    is: (u64, u64),
+    id: DirectoryId,
     syncs: bool,
     is_direct: bool,
     _lock: File,
 }
 
 impl LocalDisk {
-    /// Only for us: what is in there is other people's data.
-    const DIR_MODE: u32 = 0o700;
-    const FILE_MODE: u32 = 0o600;
-
     /// Opens a directory, making it when there is none. `Invalid` when
     /// another process has it, or when it cannot be used.
     pub fn open(path: impl AsRef<Path>) -> Result<Self> {
@@ -42,24 +35,19 @@ impl LocalDisk {
                 "give another directory with --dir, or mend this one's permissions",
             )
         };
-        DirBuilder::new()
-            .recursive(true)
-            .mode(Self::DIR_MODE)
-            .create(path)
-            .map_err(|error| complain("cannot be made", &error))?;
+        file_system::create_private_dir(path).map_err(|error| complain("cannot be made", &error))?;
         let ours = path.join(lock::FILE).exists()
             || std::fs::read_dir(path).map_err(|error| complain("cannot be read", &error))?.next().is_none();
         let lock = lock::take(path)?;
         if ours {
-            std::fs::set_permissions(path, Permissions::from_mode(Self::DIR_MODE))
-                .map_err(|error| complain("cannot be closed to others", &error))?;
-        } else if path.metadata().is_ok_and(|meta| meta.permissions().mode() & 0o077 != 0) {
+            file_system::make_private(path).map_err(|error| complain("cannot be closed to others", &error))?;
+        } else if file_system::may_be_shared(path) {
             // Somebody's home, perhaps: what we make in it is closed, it is not ours to close.
             tracing::warn!(path = %path.display(), "the data directory holds other files; its permissions are left alone");
         }
         let root = path.canonicalize().map_err(|error| complain("cannot be found", &error))?;
-        let meta = root.metadata().map_err(|error| complain("cannot be looked at", &error))?;
-        Ok(Self { root, is: (meta.dev(), meta.ino()), syncs: true, is_direct: false, _lock: lock })
+        let id = file_system::directory_id(&root).map_err(|error| complain("cannot be looked at", &error))?;
+        Ok(Self { root, id, syncs: true, is_direct: false, _lock: lock })
     }
 
     /// The process that has a directory open now, if one has.
@@ -103,9 +91,7 @@ impl LocalDisk {
 impl Disk for LocalDisk {
     fn open(&self, path: &str, create: bool) -> io::Result<Box<dyn DiskFile>> {
         let at = self.at(path)?;
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).create(create).truncate(false).mode(Self::FILE_MODE);
-        let file = match options.open(&at) {
+        let file = match file_system::open_private(&at, create) {
             // Linux makes a file system read-only that it does not trust any more: what is there is read all the same.
             Err(error)
                 if !create && matches!(error.kind(), ErrorKind::ReadOnlyFilesystem | ErrorKind::PermissionDenied) =>
@@ -118,15 +104,17 @@ impl Disk for LocalDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        std::fs::rename(self.at(from)?, self.at(to)?)
+        let from = self.at(from)?;
+        let to = self.at(to)?;
+        file_system::rename(from.as_path(), to.as_path())
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        std::fs::remove_file(self.at(path)?)
+        file_system::remove_file(self.at(path)?.as_path())
     }
 
     fn make_dir(&self, path: &str) -> io::Result<()> {
-        DirBuilder::new().recursive(true).mode(Self::DIR_MODE).create(self.at(path)?)
+        file_system::create_private_dir(&self.at(path)?)
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
@@ -147,23 +135,22 @@ impl Disk for LocalDisk {
         if !self.syncs {
             return Ok(());
         }
-        File::open(self.at(path)?)?.sync_all()
+        file_system::sync_dir(&self.at(path)?)
     }
 
     fn free_bytes(&self) -> io::Result<u64> {
         // Files that are open are written to without complaint after their
         // directory is gone, and nobody would find them again.
         let gone = |why: &str| io::Error::new(ErrorKind::NotFound, format!("{} {why}", self.root.display()));
-        let is = match self.root.metadata() {
-            Ok(meta) => (meta.dev(), meta.ino()),
+        let id = match file_system::directory_id(&self.root) {
+            Ok(id) => id,
             Err(error) if error.kind() == ErrorKind::NotFound => return Err(gone("is not there any more")),
             Err(error) => return Err(error),
         };
-        if is != self.is {
+        if id != self.id {
             return Err(gone("is another directory than the one that was opened"));
         }
-        let stat = rustix::fs::statvfs(&self.root)?;
-        Ok(stat.f_bavail.saturating_mul(stat.f_frsize))
+        file_system::free_bytes(&self.root)
     }
 }
 
@@ -175,24 +162,15 @@ struct LocalFile {
 
 impl DiskFile for LocalFile {
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.file.read_exact_at(buffer, offset)
+        file_system::read_at(&self.file, offset, buffer)
     }
 
-    /// The memory is not zeroed first, which would take as long as the read.
     fn read_to_vec(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::with_capacity(length);
-        while bytes.len() < length {
-            let at = offset + bytes.len() as u64;
-            if retry_on_intr(|| pread(&self.file, spare_capacity(&mut bytes), at))? == 0 {
-                return Err(ErrorKind::UnexpectedEof.into());
-            }
-        }
-        bytes.truncate(length);
-        Ok(bytes)
+        file_system::read_to_vec(&self.file, offset, length)
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(bytes, offset)
+        file_system::write_at(&self.file, offset, bytes)
     }
 
     fn len(&self) -> io::Result<u64> {
@@ -216,7 +194,7 @@ impl DiskFile for LocalFile {
 
     fn fill(&self, bytes: &[u8]) -> io::Result<()> {
         let past_the_cache = if self.is_direct { direct::write(&self.file, bytes)? } else { 0 };
-        self.file.write_all_at(&bytes[past_the_cache..], past_the_cache as u64)
+        self.write_at(past_the_cache as u64, &bytes[past_the_cache..])
     }
 
     fn sync(&self) -> io::Result<()> {

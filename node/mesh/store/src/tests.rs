@@ -10,6 +10,8 @@ mod kill;
 mod logs;
 mod power;
 mod power_cut;
+#[cfg(windows)]
+mod windows;
 
 use bytes::Bytes;
 use shoal_types::{Ballot, ChunkId, PeerId, RegisterEntry, RegisterKey};

@@ -26,6 +26,9 @@ async fn files_and_folders_get_their_names_and_what_cannot_be_put_is_named() {
         assert_eq!(error.to_string(), "'b/t.parquet' is parquet, which only a peer with the query engine can cut");
     }
     assert!(mesh.put_bytes(".shoal/jobs/x", "x").await.is_err());
-    std::os::unix::fs::symlink(&folder, folder.join("below/again")).unwrap();
-    assert_eq!(mesh.put("b/", &folder).await.unwrap_err().hint(), "take the link away");
+    #[cfg(unix)]
+    {
+        std::os::unix::fs::symlink(&folder, folder.join("below/again")).unwrap();
+        assert_eq!(mesh.put("b/", &folder).await.unwrap_err().hint(), "take the link away");
+    }
 }

@@ -1,8 +1,7 @@
 //! Buffers an object in memory or in a temporary file.
 
 use std::fs::File;
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::FileExt;
+use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -89,7 +88,7 @@ impl Spool {
             SpoolStorage::Memory(memory) => memory.extend_from_slice(bytes),
             SpoolStorage::File(file) => {
                 // A write that fails half-way is overwritten by the next.
-                let written = file.write_all_at(bytes, self.len);
+                let written = file.seek(SeekFrom::Start(self.len)).and_then(|_| file.write_all(bytes));
                 written.map_err(|error| complain(self.dir.as_deref(), &error, bytes.len()))?;
             }
         }
@@ -107,7 +106,8 @@ impl Spool {
             }
             SpoolStorage::File(file) => {
                 let mut bytes = vec![0; end.saturating_sub(start) as usize];
-                file.read_exact_at(&mut bytes, start).map_err(|error| complain(self.dir.as_deref(), &error, 0))?;
+                let read = file.seek(SeekFrom::Start(start)).and_then(|_| file.read_exact(&mut bytes));
+                read.map_err(|error| complain(self.dir.as_deref(), &error, 0))?;
                 Ok(bytes.into())
             }
         }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::{cgroup, posix};
+use super::{cgroup, os};
 
 /// Cores that this process may use.
 pub fn cores() -> usize {
@@ -13,12 +13,15 @@ pub fn cores() -> usize {
 /// Memory that this process may use, in bytes: that of the machine, or of its
 /// control group where that has less.
 pub fn memory_bytes() -> u64 {
+    if cfg!(not(target_os = "linux")) {
+        return os::physical_memory_bytes().unwrap_or(u64::MAX);
+    }
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
     // A container may show its own share there.
     let meminfo = text("/proc/meminfo");
     let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:")?.trim().strip_suffix(" kB"));
     let total = total.and_then(|kib| kib.trim().parse::<u64>().ok()).map(|kib| kib << 10);
-    let total = total.or_else(posix::physical_memory_bytes).unwrap_or(u64::MAX);
+    let total = total.or_else(os::physical_memory_bytes).unwrap_or(u64::MAX);
     cgroup::memory_limit(Path::new("/")).map_or(total, |limit| limit.min(total))
 }
 
@@ -28,8 +31,7 @@ pub const HOST_NAME_VAR: &str = "SHOAL_BENCH_HOST_NAME";
 /// What people call the machine.
 pub fn host_name() -> String {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
-    let candidates =
-        [env(HOST_NAME_VAR), posix::host_name().unwrap_or_default(), text("/etc/hostname"), env("HOSTNAME")];
+    let candidates = [env(HOST_NAME_VAR), os::host_name().unwrap_or_default(), text("/etc/hostname"), env("HOSTNAME")];
     candidates.into_iter().find(|name| !name.is_empty()).unwrap_or_else(|| "peer".into())
 }
 
@@ -37,10 +39,7 @@ pub fn host_name() -> String {
 /// host's name is part of it, as containers made from one image may share
 /// the machine's id but not their processes.
 pub fn machine() -> u64 {
-    #[cfg(target_os = "macos")]
-    let id = posix::machine_id().unwrap_or_default();
-    #[cfg(not(target_os = "macos"))]
-    let id = fs::read_to_string("/etc/machine-id").unwrap_or_default();
+    let id = os::machine_id().unwrap_or_default();
     let hash = blake3::hash(format!("{}\n{}", id.trim(), host_name()).as_bytes());
     let mut bytes = [0; 8];
     bytes.copy_from_slice(&hash.as_bytes()[..8]);

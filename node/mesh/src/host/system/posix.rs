@@ -3,6 +3,34 @@
 #![allow(unsafe_code)] // The standard library has no wrappers for these calls.
 
 use std::ffi::CStr;
+use std::path::PathBuf;
+
+/// The limit on open files that Linux gives a process by default. macOS gives 256, too few for a peer.
+const OPEN_FILES_MIN: libc::rlim_t = 1_024;
+
+/// `OPEN_MAX` of macOS, which may refuse more.
+const OPEN_FILES_WANTED: libc::rlim_t = 10_240;
+
+/// Raises this process's soft limit on open files if it is too low for a peer. The hard limit stays.
+pub(crate) fn raise_open_files_limit() {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: it writes one such structure.
+    if unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &mut limit) } != 0 || limit.rlim_cur >= OPEN_FILES_MIN {
+        return;
+    }
+    limit.rlim_cur = OPEN_FILES_WANTED.min(limit.rlim_max);
+    // SAFETY: it reads one such structure.
+    if unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &limit) } != 0 {
+        let error = std::io::Error::last_os_error();
+        tracing::warn!(%error, "cannot raise the limit on open files");
+    }
+}
+
+/// The directory in which this user's programs keep their data.
+pub(crate) fn user_data_dir() -> Option<PathBuf> {
+    let var = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|dir| dir.is_absolute());
+    var("XDG_DATA_HOME").or_else(|| Some(var("HOME")?.join(".local/share")))
+}
 
 /// The machine's memory.
 pub(super) fn physical_memory_bytes() -> Option<u64> {
@@ -26,6 +54,11 @@ pub(super) fn machine_id() -> Option<String> {
     // SAFETY: it writes the 16 bytes of a UUID.
     let is_read = unsafe { libc::gethostuuid(id.as_mut_ptr(), &patience) } == 0;
     is_read.then(|| format!("{:032x}", u128::from_be_bytes(id)))
+}
+
+#[cfg(not(target_os = "macos"))]
+pub(super) fn machine_id() -> Option<String> {
+    std::fs::read_to_string("/etc/machine-id").ok()
 }
 
 #[cfg(all(test, target_os = "linux"))]

@@ -1,13 +1,12 @@
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read, Seek, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustix::fs::{FlockOperation, flock};
-use rustix::io::Errno;
 use shoal_types::{Error, Result};
+
+use crate::file_system::{LockMode, open_private, try_lock};
 
 pub(super) const FILE: &str = "lock";
 
@@ -25,28 +24,15 @@ pub(super) fn take(dir: &Path) -> Result<File> {
             "give another directory with --dir, or mend this one's permissions",
         )
     };
-    let mut file = OpenOptions::new()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .mode(0o600)
-        .open(&path)
-        .map_err(|error| complain("opened", error))?;
+    let mut file = open_private(&path, true).map_err(|error| complain("opened", error))?;
     let started = Instant::now();
-    loop {
-        match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => break,
-            Err(Errno::WOULDBLOCK) => {
-                file.rewind().map_err(|error| complain("read", error))?;
-                let holder = pid(&file);
-                if holder != Some(std::process::id()) || started.elapsed() > START_TIME_MAX {
-                    return Err(taken(dir, holder));
-                }
-                thread::sleep(Duration::from_millis(10));
-            }
-            Err(errno) => return Err(complain("locked", errno.into())),
+    while !try_lock(&file, LockMode::Exclusive).map_err(|error| complain("locked", error))? {
+        file.rewind().map_err(|error| complain("read", error))?;
+        let holder = pid(&file);
+        if holder != Some(std::process::id()) || started.elapsed() > START_TIME_MAX {
+            return Err(taken(dir, holder));
         }
+        thread::sleep(Duration::from_millis(10));
     }
     file.rewind()
         .and_then(|()| file.set_len(0))
@@ -62,14 +48,10 @@ pub(super) fn holder(dir: &Path) -> io::Result<Option<u32>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
-    match flock(&file, FlockOperation::NonBlockingLockShared) {
-        Ok(()) => Ok(None),
-        Err(Errno::WOULDBLOCK) => match pid(&file) {
-            Some(pid) => Ok(Some(pid)),
-            None => Err(io::Error::other("a process that has not said who it is has locked it")),
-        },
-        Err(errno) => Err(errno.into()),
+    if try_lock(&file, LockMode::Shared)? {
+        return Ok(None);
     }
+    pid(&file).map(Some).ok_or_else(|| io::Error::other("a process that has not said who it is has locked it"))
 }
 
 /// The pid in a lock's file; `None` for what is none.

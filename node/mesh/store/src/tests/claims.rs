@@ -308,6 +308,7 @@ fn a_second_user_of_the_directory_is_told_who_has_it() {
     LocalDisk::open(dir.path()).unwrap();
 }
 
+#[cfg(unix)]
 #[test]
 fn the_directory_is_closed_to_others_unless_it_was_somebodys() {
     use std::os::unix::fs::PermissionsExt;

@@ -95,7 +95,7 @@ impl DiskFile for FaultyFile {
             return Err(io::Error::other("planned"));
         }
         if on(&self.switches.medium_fails) {
-            return Err(io::Error::from_raw_os_error(5));
+            return Err(io::Error::from_raw_os_error(crate::file_system::MEDIUM_ERRORS[0]));
         }
         self.file.read_at(offset, buffer)
     }
