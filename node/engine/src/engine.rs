@@ -3,6 +3,7 @@
 mod compute;
 mod live_compute;
 pub(crate) mod time_slices;
+pub(crate) mod version;
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -28,6 +29,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use self::time_slices::in_time_slices;
+use self::version::version;
 use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds};
 use crate::planner::{Fragment, PlanCache, Planner, SessionPool, cancellable};
@@ -246,12 +248,7 @@ impl Drop for Engine {
 }
 
 /// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
-const PLANS: u32 = 26;
-
-/// Returns the version that peers must share to decode a fragment and compute the same bits.
-fn version() -> String {
-    format!("shoal {} plans {PLANS} datafusion {}", env!("CARGO_PKG_VERSION"), datafusion::DATAFUSION_VERSION)
-}
+const PLANS: u32 = 27;
 
 struct AbortOnDrop<T>(JoinHandle<T>);
 

@@ -523,9 +523,24 @@ async fn a_task_whose_input_is_gone_names_the_output_and_its_holder() {
 
 #[tokio::test]
 async fn a_fragment_of_another_engine_is_for_another_peer() {
+    let failed = run_fragment_of("shoal 0.0.0").await;
+    assert!(matches!(failed, Err(Error::NotReady { .. })), "{failed:?}");
+}
+
+#[tokio::test]
+async fn an_engine_refuses_the_tasks_of_one_that_hashes_keys_differently() {
+    use datafusion::common::hash_utils::RandomState;
+    use shoal_engine::internals::version_with_hasher;
+
+    run_fragment_of(&version_with_hasher(&RandomState::with_seed(0))).await.unwrap();
+    let failed = run_fragment_of(&version_with_hasher(&RandomState::with_seed(1))).await;
+    assert!(matches!(failed, Err(Error::NotReady { .. })), "{failed:?}");
+}
+
+async fn run_fragment_of(engine: &str) -> Result<shoal_types::TaskReport, Error> {
     let mesh = Mesh::new(1);
     let source = shoal_types::QuerySource::sql("SELECT 1");
-    let fragment = shoal_engine::internals::single_task_fragment("shoal 0.0.0", source).unwrap();
+    let fragment = shoal_engine::internals::single_task_fragment(engine, source).unwrap();
     let task = TaskId { job: JobId::from_bytes([9; 10]), stage: StageId(0), partition: 0 };
     let spec = TaskSpec {
         output: OutputId { task, attempt: 0 },
@@ -535,8 +550,7 @@ async fn a_fragment_of_another_engine_is_for_another_peer() {
         inputs: vec![],
         memory_bytes: 1 << 30,
     };
-    let failed = mesh.engines[0].run(spec, fragment, mesh.io(0)).await;
-    assert!(matches!(failed, Err(Error::NotReady { .. })), "{failed:?}");
+    mesh.engines[0].run(spec, fragment, mesh.io(0)).await
 }
 
 #[tokio::test]
