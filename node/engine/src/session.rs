@@ -141,6 +141,7 @@ pub fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     shoal_optimizer::BoundedInlining::replace(&mut logical_rules);
     JoinOrder::insert(&mut logical_rules);
     logical_rules.push(Arc::new(shoal_optimizer::ReshapeLongConditions));
+    logical_rules.push(Arc::new(shoal_optimizer::NormalizeInlinedNans));
     let mut state = SessionStateBuilder::new()
         .with_config(settings())
         .with_runtime_env(env)

@@ -16,6 +16,7 @@ mod live;
 mod long_queries;
 mod memory;
 mod mesh;
+mod nan_bits;
 mod parquet;
 mod pivots;
 mod records;

@@ -13,11 +13,13 @@ use arrow::util::display::{ArrayFormatter, FormatOptions};
 use shoal_types::{Error, Fingerprint, Result};
 use xxhash_rust::xxh3::xxh3_128;
 
+use crate::floats::normalize_nans;
+
 /// The fingerprint of all rows of `batches`.
 ///
 /// The order of columns matters, their names do not. How a value is laid out
 /// in memory (plain, view, dictionary) does not matter either; its type
-/// does, and so does every bit of a float. About 10 ns per row and column.
+/// does, and so does every bit of a float other than NaN. About 10 ns per row and column.
 pub fn fingerprint<'a>(batches: impl IntoIterator<Item = &'a RecordBatch>) -> Result<Fingerprint> {
     let mut summer = Fingerprinter::default();
     for batch in batches {
@@ -65,12 +67,12 @@ impl Fingerprinter {
     }
 }
 
-/// Casts a column to the canonical layout of its type.
+/// Casts a column to the canonical layout of its type, with one form of NaN.
 fn plain(column: &ArrayRef) -> Result<ArrayRef, ArrowError> {
     let wanted = plain_type(column.data_type());
     let column = if &wanted == column.data_type() { Arc::clone(column) } else { cast(column, &wanted)? };
     if RowConverter::supports_fields(&[SortField::new(wanted)]) {
-        return Ok(column);
+        return normalize_nans(&column);
     }
     // Unordered types, such as maps, are hashed as text.
     let options = FormatOptions::default().with_null("\u{0}");

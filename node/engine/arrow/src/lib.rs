@@ -12,6 +12,7 @@
 //! | [`async_methods`] | writes asynchronous methods of traits that compile quickly |
 //! | [`bloom`] | filters join keys at run time |
 //! | [`fingerprint`] | hashes rows regardless of their order |
+//! | [`floats`] | gives equal floats the same bits |
 //! | [`kernels`] | has the loops that use vector instructions and prefetches |
 //! | [`object_pieces`] | represents the bytes of objects as rows |
 //! | [`packing`], [`dictionary`] | pack batches into few bytes, and number short texts |
@@ -39,6 +40,8 @@ pub mod dictionary;
 pub mod error;
 #[doc(hidden)]
 pub mod fingerprint;
+#[doc(hidden)]
+pub mod floats;
 #[doc(hidden)]
 pub mod function_names;
 #[doc(hidden)]

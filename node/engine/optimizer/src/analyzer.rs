@@ -17,6 +17,8 @@ mod intersect_except_all;
 mod keep_order;
 mod lateral_unnest;
 mod like_patterns;
+mod nan_arguments;
+mod nan_constants;
 mod null_offsets;
 mod operands;
 mod overflow;
@@ -32,6 +34,7 @@ mod time_units;
 pub use checked_arithmetic::check_arithmetic;
 pub use compare_floats::CompareFloats;
 pub use conversions::convert_types;
+pub use nan_constants::NormalizeInlinedNans;
 pub use overflow::{CheckConstantOverflow, fail_on_overflow};
 pub use rewrite_expressions::rewrite_expressions;
 pub use session_zone::{compute_in_zone, show_in_zone};
@@ -53,7 +56,7 @@ pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = range_frames::analyze(plan)?;
     let plan = null_offsets::analyze(plan)?;
     let plan = compare_intervals::analyze(plan)?;
-    let plan = compare_floats::analyze(plan)?;
+    let plan = nan_constants::analyze(plan)?;
     let plan = round_casts::analyze(plan)?;
     let plan = range_overflow::analyze(plan)?;
     size_limits::analyze(decorrelate::analyze(plan)?)
@@ -64,7 +67,7 @@ pub fn analyze_without_dialect(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = lateral_unnest::analyze(plan)?;
     let plan = intersect_except_all::analyze(plan)?;
     let plan = overflow::analyze(plan)?;
-    let plan = compare_floats::analyze(plan)?;
+    let plan = nan_constants::analyze(plan)?;
     let plan = range_overflow::analyze(plan)?;
     size_limits::analyze(decorrelate::analyze(plan)?)
 }

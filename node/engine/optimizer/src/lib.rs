@@ -45,8 +45,8 @@ mod time_windows;
 mod window_calls;
 
 pub use analyzer::{
-    CheckConstantOverflow, CompareFloats, analyze, analyze_without_dialect, check_arithmetic, compute_in_zone,
-    convert_types, fail_on_overflow, rewrite_expressions, show_in_zone, with_size_limits,
+    CheckConstantOverflow, CompareFloats, NormalizeInlinedNans, analyze, analyze_without_dialect, check_arithmetic,
+    compute_in_zone, convert_types, fail_on_overflow, rewrite_expressions, show_in_zone, with_size_limits,
 };
 pub use barriers::BARRIER_COLUMN;
 pub use bounded_inlining::BoundedInlining;

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_delta::{DataFile, PartitionTest, PartitionValues, PreparedCommit, Snapshot};
+use shoal_optimizer::CompareFloats;
 use shoal_types::{Error, Result};
 
 use super::files::conform;
@@ -158,6 +159,7 @@ impl PartitionCondition {
     fn evaluate(&self, rows: &RecordBatch, context: &TaskContext) -> DfResult<ArrayRef> {
         let (condition, schema) =
             (Expr::from_bytes_with_ctx(&self.condition, context)?, DFSchema::try_from(rows.schema())?);
+        let condition = CompareFloats::rewrite_expression(condition, &schema)?;
         let condition =
             create_physical_expr(&condition, &schema, &ExecutionProps::new(), &PhysicalPlanningContext::default())?;
         condition.evaluate(rows)?.into_array(rows.num_rows())

@@ -15,7 +15,7 @@ use datafusion::optimizer::Optimizer;
 use datafusion::optimizer::simplify_expressions::SimplifyExpressions;
 use datafusion::physical_expr::PhysicalExpr;
 use shoal_arrow::error::external;
-use shoal_optimizer::{analyze, check_arithmetic, compute_in_zone, depends_on_zone, volatile};
+use shoal_optimizer::{CompareFloats, analyze, check_arithmetic, compute_in_zone, depends_on_zone, volatile};
 use shoal_sql::{
     ColumnsByTable, RowAction, RuleExpression, RuleUse, SessionSettings, TARGET_TABLE, bind_names, desugar,
     mark_decimal_literals,
@@ -74,7 +74,8 @@ impl RuleCompiler {
         let simplifier = Optimizer::with_rules(vec![Arc::new(SimplifyExpressions::new())]);
         match check_arithmetic(simplifier.optimize(plan, &self.state, |_, _| {})?)? {
             LogicalPlan::Projection(only) if matches!(*only.input, LogicalPlan::TableScan(_)) => {
-                Ok(RuleEvaluator(self.state.create_physical_expr(only.expr[0].clone(), only.input.schema())?))
+                let expr = CompareFloats::rewrite_expression(only.expr[0].clone(), only.input.schema())?;
+                Ok(RuleEvaluator(self.state.create_physical_expr(expr, only.input.schema())?))
             }
             other => internal_err!("a rule is planned as more than an expression: {other}"),
         }

@@ -10,7 +10,7 @@ use datafusion::logical_expr::Expr;
 use shoal_spark_plan::SparkType;
 
 use super::calls::{aggregate, expect_plain};
-use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, put_words, words};
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, float_word, put_words, words};
 use crate::FunctionCall;
 use crate::function::FunctionFamily;
 
@@ -71,7 +71,7 @@ impl AggregateMethod for Fold {
             name if name == OR.name => |one, other| one | other,
             name if name == XOR.name => |one, other| one ^ other,
             name if name == WRAPPED_PRODUCT.name => u64::wrapping_mul,
-            _ => |one, other| (f64::from_bits(one) * f64::from_bits(other)).to_bits(),
+            _ => |one, other| float_word(f64::from_bits(one) * f64::from_bits(other)),
         };
         Ok(Self { operator, returns: setup.returns.clone() })
     }

@@ -245,3 +245,8 @@ pub(super) fn put_words(out: &mut Vec<u8>, words: impl IntoIterator<Item = u64>)
         out.extend(word.to_le_bytes());
     }
 }
+
+/// Encodes a computed float of a state. Verification compares states as bytes, so every NaN has the same word.
+pub(super) fn float_word(value: f64) -> u64 {
+    if value.is_nan() { f64::NAN } else { value }.to_bits()
+}

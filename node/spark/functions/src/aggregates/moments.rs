@@ -14,7 +14,7 @@ use shoal_functions::{CoMoments, moment_ratio};
 use shoal_spark_plan::SparkType;
 
 use super::calls::{aggregate, expect_plain};
-use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, put_words, words};
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, float_word, put_words, words};
 use crate::FunctionCall;
 use crate::function::FunctionFamily;
 
@@ -108,7 +108,7 @@ impl AggregateMethod for Moments {
     }
 
     fn encode(&self, state: &mut [f64; 5], out: &mut Vec<u8>) {
-        put_words(out, state.map(f64::to_bits));
+        put_words(out, state.map(float_word));
     }
 
     fn merge(&self, state: &mut [f64; 5], encoded: &[u8]) {
@@ -185,7 +185,7 @@ impl AggregateMethod for PairStatistic {
     }
 
     fn encode(&self, m: &mut CoMoments, out: &mut Vec<u8>) {
-        put_words(out, [m.count, m.mean_x, m.mean_y, m.xy, m.xx, m.yy].map(f64::to_bits));
+        put_words(out, [m.count, m.mean_x, m.mean_y, m.xy, m.xx, m.yy].map(float_word));
     }
 
     fn merge(&self, state: &mut CoMoments, encoded: &[u8]) {

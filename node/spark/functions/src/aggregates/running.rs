@@ -12,7 +12,7 @@ use shoal_functions::moment_ratio;
 use shoal_spark_plan::SparkType;
 
 use super::calls::{aggregate, constant, expect_plain, take_flag};
-use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, put_words};
+use super::method::{AggregateDefinition, AggregateMethod, AggregateSetup, float_word, put_words};
 use super::moments::decode;
 use crate::function::FunctionFamily;
 
@@ -71,7 +71,7 @@ impl AggregateMethod for WeightedMean {
     }
 
     fn encode(&self, state: &mut [f64; 3], out: &mut Vec<u8>) {
-        put_words(out, state.map(f64::to_bits));
+        put_words(out, state.map(float_word));
     }
 
     fn merge(&self, state: &mut [f64; 3], encoded: &[u8]) {
@@ -114,7 +114,7 @@ impl AggregateMethod for LastNulls {
     }
 
     fn encode(&self, state: &mut [f64; 2], out: &mut Vec<u8>) {
-        put_words(out, state.map(f64::to_bits));
+        put_words(out, state.map(float_word));
     }
 
     fn merge(&self, state: &mut [f64; 2], encoded: &[u8]) {

@@ -11,7 +11,7 @@ use super::theta::{SummaryType, ThetaOptions, ThetaSketch, hash_key};
 use super::{read_each, write_each};
 use crate::FunctionCall;
 use crate::aggregates::calls::{aggregate, expect_plain};
-use crate::aggregates::method::{AggregateDefinition, AggregateMethod, AggregateSetup, put_words, words};
+use crate::aggregates::method::{AggregateDefinition, AggregateMethod, AggregateSetup, float_word, put_words, words};
 use crate::function::FunctionFamily;
 
 /// The memory of a hash and its summary in a B-tree that is half full.
@@ -115,7 +115,7 @@ impl AggregateMethod for Theta {
     fn encode(&self, state: &mut Self::State, out: &mut Vec<u8>) {
         if let Some(ThetaSketch { theta, summaries }) = state {
             put_words(out, [*theta]);
-            put_words(out, summaries.iter().flat_map(|(hash, summary)| [*hash, summary.to_bits()]));
+            put_words(out, summaries.iter().flat_map(|(hash, summary)| [*hash, float_word(*summary)]));
         }
     }
 
