@@ -7,6 +7,8 @@ mod driver;
 mod faults;
 mod lockstep;
 #[cfg(test)]
+pub(crate) mod shipping;
+#[cfg(test)]
 mod tests;
 
 use std::ops::RangeInclusive;
@@ -57,6 +59,8 @@ pub struct SimulatedMesh {
     time_limit: Duration,
     objects: Vec<(String, Bytes)>,
     planted: Option<InjectedMemberBug>,
+    #[cfg(test)]
+    shipping: shipping::ShippingRoles,
 }
 
 /// The results of a job on a [`SimulatedMesh`], and what it went through.
@@ -85,6 +89,8 @@ impl SimulatedMesh {
             time_limit: TIME_MAX,
             objects: Vec::new(),
             planted: None,
+            #[cfg(test)]
+            shipping: Default::default(),
         }
     }
 
@@ -203,6 +209,8 @@ impl SimulatedMesh {
         }
         world.state().tasks = Some(self.tasks.clone());
         world.state().planted_member_bug = self.planted;
+        #[cfg(test)]
+        world.state().shipping.clone_from(&self.shipping);
         world.hosts().into_iter().for_each(|host| world.start(host));
         Ok(world)
     }

@@ -76,6 +76,8 @@ pub(crate) struct State {
     pub(crate) planted_member_bug: Option<shoal_runtime::InjectedMemberBug>,
     /// A user's tasks, which the peers then have in the place of the simulated engine.
     pub(crate) tasks: Option<shoal_tasks::Tasks>,
+    #[cfg(test)]
+    pub(crate) shipping: crate::tasks::shipping::ShippingRoles,
     /// Classes of named actors that the peers host beside the simulated engine.
     pub(crate) actors: Option<shoal_tasks::Tasks>,
 }
@@ -97,6 +99,8 @@ impl World {
             voice: Voice::default(),
             planted_member_bug: None,
             tasks: None,
+            #[cfg(test)]
+            shipping: Default::default(),
             actors: None,
         };
         Self(Arc::new(Shared { seed, config, state: Mutex::new(state) }))

@@ -9,11 +9,13 @@ use shoal_engine::wall_clock::{self, MeshReading};
 use shoal_engine::{Engine, EngineConfig, FrontEnd};
 use shoal_mesh::host::{MemoryShares, Network, PeerParts, StartedPeer, SystemPorts};
 use shoal_messages::Capabilities;
-use shoal_ports::{Clock, LocalFiles, Programs, Store};
+use shoal_ports::{Clock, Compute, LocalFiles, Programs, Store};
 use shoal_programs::{LocalPrograms, ProgramOffer};
 use shoal_remote::{Allowed, Remote, RemoteConfig};
 use shoal_runtime::Peer;
+use shoal_tasks::DispatchingCompute;
 use shoal_types::{PeerInfo, Result, RoleChange};
+use shoal_workers::Workers;
 use tracing::Instrument;
 
 use crate::database_access::GuardedDatabases;
@@ -44,6 +46,7 @@ pub struct RunningPeer {
     started: StartedPeer,
     connector: Arc<dyn shoal_ports::Connector>,
     programs: Option<Arc<dyn Programs>>,
+    workers: Option<Workers>,
 }
 
 impl RunningPeer {
@@ -66,7 +69,18 @@ impl RunningPeer {
 
     /// Starts a peer that reaches the URLs that `remote` allows. It spools downloads where its engine spills.
     pub async fn start_with_remote(parts: Parts, remote: RemoteConfig) -> Result<Self> {
-        start_in_span(parts, remote).await
+        start_in_span(parts, remote, None).await
+    }
+
+    /// Like [`RunningPeer::start_with_remote`]. With `programs`, the peer runs programs and shipped Rust code.
+    #[doc(hidden)]
+    pub async fn start_with_programs(
+        mut parts: Parts,
+        remote: RemoteConfig,
+        programs: Option<LocalPrograms>,
+    ) -> Result<Self> {
+        parts.engine.programs = programs.clone().map(|programs| Arc::new(programs) as _);
+        start_in_span(parts, remote, programs).await
     }
 
     /// Where other peers reach it now. That differs from `addresses` once the machine has got other ones.
@@ -76,6 +90,9 @@ impl RunningPeer {
 
     /// Says goodbye to the others, then ends everything.
     pub async fn stop(self) {
+        if let Some(workers) = &self.workers {
+            workers.stop();
+        }
         self.started.stop().await;
     }
 }
@@ -107,23 +124,40 @@ pub fn programs_with(dir: &Path, offer: ProgramOffer) -> Result<Arc<dyn Programs
 }
 
 /// Boxed, so that the engine is set up by code of this crate, and not compiled again by each caller.
-fn start_in_span(parts: Parts, remote: RemoteConfig) -> BoxFuture<'static, Result<RunningPeer>> {
+fn start_in_span(
+    parts: Parts,
+    remote: RemoteConfig,
+    worker_programs: Option<LocalPrograms>,
+) -> BoxFuture<'static, Result<RunningPeer>> {
     let system = SystemPorts::new(parts.network.peer());
     let span = system.span();
-    Box::pin(start(parts, remote, system).instrument(span))
+    Box::pin(start(parts, remote, system, worker_programs).instrument(span))
 }
 
-async fn start(parts: Parts, remote: RemoteConfig, system: SystemPorts) -> Result<RunningPeer> {
+async fn start(
+    parts: Parts,
+    remote: RemoteConfig,
+    system: SystemPorts,
+    worker_programs: Option<LocalPrograms>,
+) -> Result<RunningPeer> {
     let Parts { network, store, engine, memory_bytes, files, info, role, join, form } = parts;
     let remote = Remote::new(RemoteConfig { spool_dir: engine.spill_dir.clone(), ..remote })?;
     let programs = engine.programs.clone();
+    let is_in_mesh = files.is_none();
+    let workers = is_in_mesh.then(|| {
+        let spill_dir = engine.spill_dir.clone();
+        Workers::new(network.peer(), &system, worker_programs, spill_dir, engine.exchange_memory_bytes, info.slots)
+    });
     let compute = Engine::with_remote(engine, network.peer(), front_ends(), Some(remote.clone()))?;
     compute.warm_up();
     let databases = GuardedDatabases::new(remote.dialer(), shoal_mesh::host::secrets_of(&network));
     let connector = Arc::new(Connectors::new(remote.dialer(), databases.connector()));
     compute.reach_databases(databases.clone());
     let capabilities = Capabilities::stock();
-    let is_in_mesh = files.is_none();
+    let compute: Arc<dyn Compute> = match &workers {
+        Some(workers) => Arc::new(DispatchingCompute::new(compute, workers.compute())),
+        None => compute,
+    };
     let parts = PeerParts { network, store, compute, capabilities, memory_bytes, files, info, role, join, form };
     let started = StartedPeer::start(parts, system).await?;
     let (peer, shares) = (started.peer.clone(), MemoryShares::of(memory_bytes));
@@ -134,8 +168,11 @@ async fn start(parts: Parts, remote: RemoteConfig, system: SystemPorts) -> Resul
     peer.use_connector(connector.clone());
     peer.limit_remote_cache(shares.remote_files);
     peer.limit_answer_cache(shares.answers);
+    if let Some(workers) = &workers {
+        workers.attach(&peer)?;
+    }
     peer.host_named_actors(None);
-    Ok(RunningPeer { peer, addresses: started.first_addresses.clone(), started, connector, programs })
+    Ok(RunningPeer { peer, addresses: started.first_addresses.clone(), started, connector, programs, workers })
 }
 
 /// Has the engine stamp and expire data by the peer's time.

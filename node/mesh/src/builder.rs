@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use shoal_chunker::SpoolDir;
 use shoal_net::Secret;
 use shoal_ports::Rng;
-use shoal_runtime::{Peer, ready_layout, remembered_layout, remembered_name, remembered_secrets};
+use shoal_runtime::{PackedShipment, Peer, ready_layout, remembered_layout, remembered_name, remembered_secrets};
 use shoal_tasks::{TaskCompute, TaskComputeConfig, Tasks};
 use shoal_types::{Error, Layout, PeerInfo, Result, RoleChange, SecretText};
 
@@ -61,6 +61,7 @@ impl MeshBuilder {
     /// Where the peer keeps its identity and its data. One process at a time may use a directory.
     ///
     /// The default is `~/.local/share/shoal-NAME` for the program `NAME`, and a temporary one for a guest.
+    /// On Windows it is `%LOCALAPPDATA%\shoal-NAME`.
     pub fn dir(self, dir: impl Into<PathBuf>) -> Self {
         Self { dir: Some(dir.into()), is_temporary: false, ..self }
     }
@@ -125,13 +126,16 @@ impl MeshBuilder {
     ///
     /// # Errors
     /// Those of the options, the directory and the address; and if the invite's mesh is not reached in 20 seconds.
-    pub fn start(self) -> BoxFuture<'static, Result<Mesh>> {
+    pub fn start(mut self) -> BoxFuture<'static, Result<Mesh>> {
         Box::pin(async move {
+            crate::worker::refuse_in_worker()?;
             self.check()?;
             self.tasks.capabilities()?;
             let invite = self.invite.as_ref().map(|line| line.reveal().parse::<Invite>()).transpose();
             let hint = "give the text of Mesh::invite, or that of shoal invite, with nothing before or after it";
             let invite = invite.map_err(|why| Error::invalid(format!("that is no invite: {why}"), hint))?;
+            let packed = self.pack_shipment().await?;
+            let tasks = self.tasks.clone();
             let is_temporary = self.is_temporary || self.is_guest && self.dir.is_none();
             let temporary = is_temporary.then(temporary_dir).transpose()?;
             let dir = match (&temporary, &self.dir) {
@@ -160,6 +164,11 @@ impl MeshBuilder {
             compute.attach(&started.peer);
             started.peer.host_named_actors(Some(compute.actor_runner()));
             let shared = MeshParts::new(started.peer.clone(), clock, spawner, rng);
+            if let Some(packed) = packed {
+                started.peer.ship_code(packed);
+                let peer = started.peer.clone();
+                shared.actors.ship(&tasks, move || peer.own_shipment());
+            }
             link.connect(&shared);
             let joined = joining::wait_until_joined(&started.peer, invite.as_ref(), knows_mesh).await;
             // The secret of a mesh that was not joined is not kept.
@@ -170,9 +179,19 @@ impl MeshBuilder {
             if founds_mesh && !is_temporary {
                 tracing::warn!(dir = %dir.display(), "founded a new mesh; to join one instead, give MeshBuilder::invite");
             }
+            host::LibraryFile::write(&dir, &started.addresses());
             started.peer.spawn_supervised("secret file", dir, keep_secrets);
             Ok(Mesh::new(started, compute, shared, temporary, founds_mesh))
         })
+    }
+
+    /// Packs the program's executables if it ships them.
+    async fn pack_shipment(&mut self) -> Result<Option<PackedShipment>> {
+        let tasks = self.tasks.clone();
+        let packed = blocking(move || host::shipping::pack(&tasks)).await?;
+        let id = packed.as_ref().map(|packed| packed.shipment.id.clone());
+        self.tasks = std::mem::take(&mut self.tasks).with_shipment_id(id);
+        Ok(packed)
     }
 
     fn check(&self) -> Result<()> {
@@ -268,6 +287,7 @@ struct OpenedPeer {
 
 /// Opens the identity and the store in a directory. It blocks.
 fn open_directory(dir: &Path, memory_bytes: u64, replicas: Option<u32>) -> Result<PeerStore> {
+    host::raise_open_files_limit();
     DataDir(dir).create()?;
     // The lock of the disk ensures that no other process is this peer.
     let disk = host::open_disk(dir, DiskOptions::default()).map_err(|error| match error {
@@ -298,9 +318,9 @@ fn temporary_dir() -> Result<tempfile::TempDir> {
 }
 
 fn default_dir() -> Result<PathBuf> {
-    let var = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|dir| dir.is_absolute());
-    let data = var("XDG_DATA_HOME").or_else(|| Some(var("HOME")?.join(".local/share")));
+    let data = host::user_data_dir();
     let program = std::env::current_exe().ok().and_then(|path| Some(path.file_name()?.to_str()?.to_owned()));
+    let program = program.as_deref().map(|name| name.strip_suffix(std::env::consts::EXE_SUFFIX).unwrap_or(name));
     let dir = data.zip(program).map(|(data, program)| data.join(format!("shoal-{program}")));
     dir.ok_or_else(|| Error::invalid("there is no home directory to keep data in", "name one with MeshBuilder::dir"))
 }

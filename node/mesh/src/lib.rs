@@ -32,6 +32,7 @@
 //! - [`Mesh`] is the running peer, started by a [`MeshBuilder`]. It stores objects and submits jobs.
 //! - A [`Job`] is a stream of results, and a [`Submission`] has its options.
 //! - An [`Actor`] keeps its state under a name, whoever dies. A [`NamedActor`] is its handle.
+//! - With [`ship`], the program runs on one machine, and the peers of `shoal up` run its tasks.
 //! - Inside of a task, [`this_mesh`] runs other tasks and calls actors.
 //!
 //! It is the peer of `shoal up` without the query engine, and can join a mesh of those. `SimulatedMesh` of the crate
@@ -46,14 +47,19 @@ mod handles;
 pub mod host;
 mod joining;
 mod leaving;
+mod logs;
 mod mesh;
 mod objects;
 mod parts;
+mod shipping;
 mod task_mesh;
 mod threads;
+mod worker;
 
 pub use builder::MeshBuilder;
+pub use logs::TaskLog;
 pub use mesh::{Mesh, PeerSummary};
+pub use shipping::ship;
 pub use shoal_runtime::NamedActorSummary;
 pub use shoal_tasks::{
     Actor, ActorContext, Broadcast, BroadcastObject, Cached, Chunk, CsvOptions, Dataset, FromObject, Function, Handle,

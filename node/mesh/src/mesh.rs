@@ -111,7 +111,7 @@ impl Mesh {
         Ok(Progress::from(&self.peer.job(job).await?))
     }
 
-    /// The warnings of a job that has ended: peers that were left out for their build, or builds that were mixed.
+    /// The warnings of a job that has ended: peers that were left out, with the reason, or builds that were mixed.
     ///
     /// # Errors
     /// [`Error::NotFound`] while the job runs, and once it is forgotten.

@@ -47,14 +47,17 @@ use crate::jobs::coordinator::follower_link::FollowerHandle;
 use crate::jobs::coordinator::load::AssignedTasks;
 use crate::jobs::coordinator::queue::{JobQueue, QUEUED_JOBS_MAX};
 use crate::jobs::coordinator::scan_homes::RecentScans;
+use crate::jobs::coordinator::shipment_fitness::ShipmentAnswers;
 use crate::jobs::coordinator::standby::Standbys;
 use crate::jobs::coordinator::{Coordinator, CoordinatorArgs, CoordinatorMsg};
 use crate::jobs::exchange::plan_cache::PlanCache;
 use crate::jobs::exchange::prefetch::Prefetched;
 use crate::jobs::record::{JobEnding, is_expired};
+use crate::jobs::submission::shipping::OwnShipment;
 use crate::jobs::submission::steps::LiveStores;
 use crate::jobs::tables::output::StoredOutputs;
 use crate::jobs::worker::WorkerMsg;
+use crate::jobs::worker::shipments::HostedShipments;
 use crate::jobs::worker::slots::express_slots;
 use crate::jobs::worker::waiters::Waiters;
 use crate::keys::Keys;
@@ -120,6 +123,9 @@ pub(crate) struct Jobs {
     live_stores: OnceLock<LiveStores>,
     inner: Mutex<JobTable>,
     standbys: Standbys,
+    own_shipment: OnceLock<OwnShipment>,
+    hosted_shipments: HostedShipments,
+    shipment_answers: ShipmentAnswers,
     recent_scans: RecentScans,
     assigned_tasks: AssignedTasks,
     /// The tasks that run or wait here for the coordinators of other peers.
@@ -180,6 +186,9 @@ impl Jobs {
             fetched_fragments: PlanCache::default(),
             prefetched: Default::default(),
             standbys: Standbys::default(),
+            own_shipment: OnceLock::new(),
+            hosted_shipments: HostedShipments::default(),
+            shipment_answers: ShipmentAnswers::default(),
             assigned_tasks: AssignedTasks::default(),
             foreign_tasks: AtomicU32::new(0),
             recent_scans: Default::default(),

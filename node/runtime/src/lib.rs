@@ -47,7 +47,7 @@ mod transfers;
 mod tests;
 
 #[doc(hidden)]
-pub use actors::named::{ActorAnswer, ActorRequest, ActorRunner, ActorWork, TurnInput, TurnOutput};
+pub use actors::named::{ActorAnswer, ActorRequest, ActorRunner, ActorWork, ShippedActorRunner, TurnInput, TurnOutput};
 pub use actors::named::{NamedActorPage, NamedActorSummary};
 pub use actors::user::{ActorList, ActorSummary};
 pub use admin::disaster::{RecoveryCommand, RecoveryReport, RecoveryUpdate};
@@ -58,6 +58,10 @@ pub use jobs::answer::{Answer, Update};
 pub use jobs::record::session_record::SessionRecord;
 #[doc(hidden)]
 pub use jobs::submission::query_source::query_rows_folder;
+#[doc(hidden)]
+pub use jobs::submission::shipping::PackedShipment;
+#[doc(hidden)]
+pub use jobs::worker::shipments::ShipmentHost;
 pub use jobs::worker::waiters::WAITERS_PER_SLOT;
 pub use keys::scratch::scratch_folder;
 pub use node::peer::Peer;

@@ -1,17 +1,19 @@
 //! Which builds of a program may run the job of a Rust task. See `docs/design/tasks.md`.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use shoal_types::JobWork;
 
-use crate::Capability;
+use crate::{Capability, Shipment};
 
 /// Separates the parts of a front end. The names of tasks and builds have no control characters.
 pub(crate) const SEPARATOR: &str = "\n";
 
 const PREFERRED: &str = "prefer";
 const ONLY: &str = "only";
+const SHIPPED: &str = "shipped";
 
 /// The builds that may run a job. It follows the task's capability in the job's front end, and so is in its record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +25,8 @@ pub enum BuildRule {
     /// build. The peer that takes the job replaces this by [`BuildRule::Only`].
     Prefer(BTreeSet<String>),
     Only(BTreeSet<String>),
+    /// The build that travels with the job.
+    Shipped(Arc<Shipment>),
 }
 
 impl BuildRule {
@@ -39,6 +43,11 @@ impl BuildRule {
     pub fn of_front_end(front_end: &str) -> Self {
         let mut parts = front_end.split(SEPARATOR).skip(1);
         let kind = parts.next();
+        if kind == Some(SHIPPED) {
+            // No peer runs a shipment that cannot be read.
+            let shipment = parts.next().and_then(|json| serde_json::from_str(json).ok());
+            return shipment.map_or(Self::Only(BTreeSet::new()), Self::Shipped);
+        }
         let builds = parts.map(str::to_owned).collect();
         match kind {
             None => Self::Any,
@@ -53,6 +62,7 @@ impl BuildRule {
             Self::Any => return task.as_str().to_owned(),
             Self::Prefer(builds) => (PREFERRED, builds),
             Self::Only(builds) => (ONLY, builds),
+            Self::Shipped(shipment) => (SHIPPED, &BTreeSet::from_iter(serde_json::to_string(shipment))),
         };
         let parts = [task.as_str(), kind].into_iter().chain(builds.iter().map(String::as_str));
         parts.collect::<Vec<_>>().join(SEPARATOR)
@@ -62,7 +72,24 @@ impl BuildRule {
         match self {
             Self::Any => true,
             Self::Prefer(builds) | Self::Only(builds) => builds.contains(build),
+            Self::Shipped(_) => false,
         }
+    }
+
+    pub fn shipment(&self) -> Option<&Arc<Shipment>> {
+        match self {
+            Self::Shipped(shipment) => Some(shipment),
+            Self::Any | Self::Prefer(_) | Self::Only(_) => None,
+        }
+    }
+
+    /// Whether a job ships its code. This is cheaper than reading its rule.
+    pub fn is_shipped_work(work: &JobWork) -> bool {
+        matches!(work, JobWork::Source { source, .. } if Self::is_shipped_front_end(&source.front_end))
+    }
+
+    pub fn is_shipped_front_end(front_end: &str) -> bool {
+        front_end.split(SEPARATOR).nth(1) == Some(SHIPPED)
     }
 }
 

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use shoal_types::JobWork;
 
-use crate::builds::SEPARATOR;
+use crate::builds::{BuildRule, SEPARATOR};
 
 const ENGINE: &str = "engine";
 const TASKS: &str = "tasks";
@@ -16,6 +16,8 @@ const TASK_PREFIX: &str = "task:";
 
 const ACTOR_PREFIX: &str = "actor:";
 const BUILD_PREFIX: &str = "build:";
+const SHIPMENT_PREFIX: &str = "shipment:";
+const SHIPS: &str = "ships";
 const ONE_BUILD: &str = "one-build";
 
 /// The build of a peer that announces none, such as a simulated one.
@@ -60,6 +62,16 @@ impl Capability {
         Self(format!("{BUILD_PREFIX}{name}"))
     }
 
+    /// Sends its executable to the peers that have the engine.
+    pub fn ships() -> Self {
+        Self(SHIPS.into())
+    }
+
+    /// Runs the tasks of this shipment in its own process.
+    pub fn shipment(id: &str) -> Self {
+        Self(format!("{SHIPMENT_PREFIX}{id}"))
+    }
+
     /// Limits each job that it submits to one build.
     pub fn one_build() -> Self {
         Self(ONE_BUILD.into())
@@ -75,9 +87,9 @@ impl Capability {
         }
     }
 
-    /// What a peer needs to coordinate a job.
+    /// What a peer needs to take a job over.
     pub fn to_coordinate(work: &JobWork) -> Self {
-        Self::task_of(work).map_or_else(Self::engine, |_| Self::tasks())
+        Self::task_of(work).filter(|_| !BuildRule::is_shipped_work(work)).map_or_else(Self::engine, |_| Self::tasks())
     }
 
     /// The name and version of a Rust task.

@@ -47,12 +47,16 @@ pub(crate) struct InstalledTasks {
     clock: Arc<dyn Clock>,
     spawner: Arc<dyn Spawner>,
     rng: Arc<dyn Rng>,
+    #[cfg(test)]
+    shipping: super::shipping::ShippingPeer,
 }
 
 impl InstalledTasks {
     /// Connects them to their peer. Tasks can use the returned mesh until it is dropped.
     pub(crate) fn attach(self, peer: &Peer) -> Mesh {
         self.compute.attach(peer);
+        #[cfg(test)]
+        self.shipping.attach(peer);
         peer.host_named_actors(Some(self.compute.actor_runner()));
         let parts = MeshParts::new(peer.clone(), self.clock, self.spawner, self.rng);
         self.link.connect(&parts);
@@ -76,6 +80,10 @@ impl World {
         let actors = self.state().actors.clone();
         let keeps_engine = actors.is_some();
         let tasks = actors.or_else(|| self.state().tasks.clone())?;
+        #[cfg(test)]
+        let shipping = self.state().shipping.of(host, &ports.clock);
+        #[cfg(test)]
+        let tasks = shipping.tasks(tasks);
         let capabilities = tasks.capabilities().ok()?;
         let random = Mutex::new(self.random(&[700, u64::from(host.0), incarnation]));
         let target_bytes = self.config().chunk_bytes;
@@ -96,8 +104,21 @@ impl World {
             small_chunks: (target_bytes < CutLimits::default().target_bytes).then_some(limits),
         });
         let rng = Arc::new(RngPort::new(self.random(&[705, u64::from(host.0), incarnation])));
-        let installed =
-            InstalledTasks { compute, link, clock: ports.clock.clone(), spawner: ports.spawner.clone(), rng };
+        let installed = InstalledTasks {
+            compute,
+            link,
+            clock: ports.clock.clone(),
+            spawner: ports.spawner.clone(),
+            rng,
+            #[cfg(test)]
+            shipping,
+        };
+        #[cfg(test)]
+        if installed.shipping.has_engine() {
+            let engine = ports.compute.clone();
+            ports.compute = Arc::new(shoal_tasks::DispatchingCompute::new(engine, installed.compute.clone()));
+            return Some((Capabilities::stock(), installed));
+        }
         if keeps_engine {
             let actors = capabilities.iter().filter(|capability| **capability != Capability::tasks());
             return Some((actors.cloned().chain([Capability::engine()]).collect(), installed));

@@ -1,5 +1,6 @@
 mod builds;
 mod scheduling;
+mod shipping;
 mod stored_keys;
 
 mod files;

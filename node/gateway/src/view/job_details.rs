@@ -156,7 +156,9 @@ impl WaitView {
                         let words = words("unfit", &message, &error.hint);
                         Self { error: Some(error), ..words }
                     }
-                    Fitness::Preparing => words("packages", &format!("{name} to install packages"), ""),
+                    Fitness::Preparing => {
+                        words("packages", &format!("{name} to install packages or a shipped executable"), "")
+                    }
                     _ => words("resources", &format!("GPUs or memory on {name}, for stage {stage}"), ""),
                 };
                 Self { peer: Some(peer.to_string()), ..words }

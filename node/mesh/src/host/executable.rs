@@ -17,7 +17,7 @@ const HEAD_BYTES_MAX: u64 = 64 << 10;
 
 /// The beginnings of little-endian files of 64 bits. Any other file is hashed whole.
 const ELF_MAGIC: &[u8] = b"\x7fELF\x02\x01";
-const MACH_O_MAGIC: &[u8] = b"\xcf\xfa\xed\xfe";
+pub(super) const MACH_O_MAGIC: &[u8] = b"\xcf\xfa\xed\xfe";
 
 const PT_LOAD: usize = 1;
 const PT_NOTE: usize = 4;
@@ -25,10 +25,10 @@ const NT_GNU_BUILD_ID: usize = 3;
 const LC_UUID: usize = 0x1b;
 
 /// An entry of an ELF file's program header table.
-struct Segment {
-    kind: usize,
-    offset: u64,
-    bytes: u64,
+pub(super) struct Segment {
+    pub(super) kind: usize,
+    pub(super) offset: u64,
+    pub(super) bytes: u64,
 }
 
 /// The name of the running executable's build. The first call blocks.
@@ -38,7 +38,8 @@ pub fn own_build() -> String {
     static NAME: OnceLock<String> = OnceLock::new();
     let name = NAME.get_or_init(|| {
         // On Linux this is the file that runs, even if a new build has replaced it.
-        let file = File::open("/proc/self/exe").or_else(|_| File::open(std::env::current_exe()?));
+        let running = cfg!(target_os = "linux").then(|| File::open("/proc/self/exe").ok()).flatten();
+        let file = running.map_or_else(|| File::open(std::env::current_exe()?), Ok);
         file.and_then(build_of).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read this executable; to share pipelines, name it with Tasks::build_name");
             name_of(blake3::hash(&OsRng::key::<32>().unwrap_or_default()))
@@ -78,7 +79,7 @@ fn read_head(file: &mut (impl Read + Seek), offset: u64, bytes: u64) -> io::Resu
     Ok(head)
 }
 
-fn elf_segments(head: &[u8]) -> Option<Vec<Segment>> {
+pub(super) fn elf_segments(head: &[u8]) -> Option<Vec<Segment>> {
     head.strip_prefix(ELF_MAGIC)?;
     let table = head.get(integer(head, 32, 8)?..)?;
     let entry_bytes = integer(head, 54, 2)?;
@@ -113,7 +114,7 @@ fn mach_o_uuid(head: &[u8]) -> Option<&[u8]> {
 }
 
 /// Reads a little-endian integer of `width` bytes.
-fn integer(bytes: &[u8], offset: usize, width: usize) -> Option<usize> {
+pub(super) fn integer(bytes: &[u8], offset: usize, width: usize) -> Option<usize> {
     Some(bytes.get(offset..offset + width)?.iter().rev().fold(0, |value, byte| value << 8 | usize::from(*byte)))
 }
 

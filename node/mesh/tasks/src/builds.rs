@@ -21,6 +21,10 @@ thread_local! {
 pub(crate) struct BuildOptions {
     name: Option<String>,
     forbids_mixing: bool,
+    /// The id of the shipment that this program sends.
+    pub(crate) shipment: Option<String>,
+    /// Whether this is a user's program that runs as a peer, and neither a worker nor the peer that hosts one.
+    is_library_peer: bool,
 }
 
 impl Tasks {
@@ -41,11 +45,20 @@ impl Tasks {
         self
     }
 
-    /// Names the build, unless the program has.
+    /// Names the build of a program that runs as a peer, unless the program has.
     #[doc(hidden)]
     #[must_use]
     pub fn or_build_name(mut self, name: impl FnOnce() -> String) -> Self {
         self.build.name.get_or_insert_with(name);
+        self.build.is_library_peer = true;
+        self
+    }
+
+    /// Notes the id of the shipment that this program sends.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_shipment_id(mut self, id: Option<String>) -> Self {
+        self.build.shipment = id;
         self
     }
 }
@@ -58,7 +71,7 @@ impl<T> Submission<T> {
         self.with_builds(Ok(BuildRule::ONE))
     }
 
-    /// Runs the job on the peers of these builds, which must compute the same results.
+    /// Runs the job on the peers of these builds, which must compute the same results. It ships no code.
     pub fn builds(self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         let names: BTreeSet<String> = names.into_iter().map(Into::into).collect();
         let checked = match names.is_empty() {
@@ -85,7 +98,10 @@ impl BuildOptions {
     }
 
     pub(crate) fn is_admitted_by(&self, rule: &BuildRule) -> bool {
-        rule.admits(self.name.as_deref().unwrap_or(UNNAMED_BUILD))
+        match rule.shipment() {
+            Some(shipment) => !self.is_library_peer || self.shipment.as_ref() == Some(&shipment.id),
+            None => rule.admits(self.name.as_deref().unwrap_or(UNNAMED_BUILD)),
+        }
     }
 
     /// Refuses a task that was meant for this peer before it restarted with another build. The coordinator then
@@ -110,6 +126,7 @@ pub(crate) fn run_under<T>(rule: BuildRule, work: impl FnOnce() -> T) -> T {
 pub(crate) fn inherited_rule() -> Option<BuildRule> {
     CURRENT.with_borrow(|rule| match rule {
         BuildRule::Any => None,
+        BuildRule::Shipped(_) => Some(rule.clone()),
         BuildRule::Prefer(builds) | BuildRule::Only(builds) => Some(BuildRule::Prefer(builds.clone())),
     })
 }

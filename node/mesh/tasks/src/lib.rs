@@ -16,6 +16,7 @@ mod builds;
 mod cancellation;
 mod chunk;
 mod compute;
+mod dispatch;
 mod encoding;
 mod fragment;
 mod handles;
@@ -30,15 +31,18 @@ mod registry;
 mod request;
 mod returns;
 mod run;
+mod shipping;
 mod stored_values;
 mod submission;
 mod task;
+pub mod worker;
 
 pub use actor::{Actor, ActorClient, ActorContext, ActorRoute, NamedActor, StoredState};
 pub use blocking::wait_for;
 pub use cancellation::{is_cancelled, task_depth};
 pub use chunk::Chunk;
 pub use compute::{TaskCompute, TaskComputeConfig, TaskThreads};
+pub use dispatch::DispatchingCompute;
 pub use handles::{
     Broadcast, BroadcastObject, Cached, CachedPartition, EncodedRows, EncodedValue, FromObject, Handle, HandleStore,
 };
@@ -52,6 +56,7 @@ pub use pipeline::source::Sources;
 pub use registry::Tasks;
 pub use request::{Input, ObjectNames, TaskRequest};
 pub use returns::{Outcome, Values};
+pub use shipping::ShippingOptions;
 pub use submission::Submission;
 pub use task::{Function, Map, MapReduce, Pipeline, Task, Value};
 

@@ -11,6 +11,7 @@ use crate::actor::ActorBody;
 use crate::body::{CallBody, MapBody, MapReduceBody, TaskBody};
 use crate::builds::BuildOptions;
 use crate::pipeline::graph::{BuildGraph, builder_of};
+use crate::shipping::{Registration, ShippingOptions};
 use crate::task::TaskIdentity;
 use crate::{Actor, Chunk, Dataset, Function, Map, MapReduce, Outcome, Pipeline, Sources, Task, Value, Values};
 
@@ -29,6 +30,8 @@ pub struct Tasks {
     tasks: Vec<(TaskIdentity, Body)>,
     pub(crate) actors: Vec<ActorBody>,
     pub(crate) build: BuildOptions,
+    pub(crate) shipping: ShippingOptions,
+    pub(crate) registrations: Vec<Registration>,
 }
 
 #[derive(Clone)]
@@ -47,6 +50,7 @@ impl Tasks {
     /// Each peer of a job calls the function with the same arguments, and must get the same datasets. That is why it
     /// is a `fn`, which captures nothing. It must not depend on the clock, the environment or local files either.
     #[must_use]
+    #[track_caller]
     pub fn pipeline<A: Value, T: Value, R: Outcome<Dataset<T>> + 'static>(
         mut self,
         task: Pipeline<A, T>,
@@ -54,12 +58,14 @@ impl Tasks {
     ) -> Self {
         let identity = task.identity();
         let build = builder_of(identity.name.clone(), function);
+        self.registrations.push(Registration::of_pipeline(&identity, function as *const ()));
         self.tasks.push((identity, Body::Pipeline(build)));
         self
     }
 
     /// Adds a function over values.
     #[must_use]
+    #[track_caller]
     pub fn function<I: Value, O: Value, R: Outcome<O>>(
         self,
         task: Function<I, O>,
@@ -71,12 +77,14 @@ impl Tasks {
 
     /// Adds a function that gives one value for each chunk.
     #[must_use]
+    #[track_caller]
     pub fn map<T: Value, R: Outcome<T>>(self, task: Map<T>, map: impl Fn(&Chunk) -> R + Send + Sync + 'static) -> Self {
         self.flat_map(task, move |chunk| map(chunk).into_value().map(Some))
     }
 
     /// Adds a function that gives any number of values for each chunk.
     #[must_use]
+    #[track_caller]
     pub fn flat_map<T: Value, R: Values<T> + 'static>(
         self,
         task: Map<T>,
@@ -90,6 +98,7 @@ impl Tasks {
     /// `reduce` must be associative. It gets the earlier value first, and in the same groups on any mesh, so sums of
     /// floats have the same bits. If equal keys serialize differently, as paths may, it must also be commutative.
     #[must_use]
+    #[track_caller]
     pub fn map_reduce<K: Value + Ord, V: Value, R: Values<(K, V)> + 'static, S: Outcome<V>>(
         self,
         task: MapReduce<K, V>,
@@ -102,12 +111,16 @@ impl Tasks {
 
     /// Lets this peer host the actors of a type.
     #[must_use]
+    #[track_caller]
     pub fn actor<A: Actor>(mut self) -> Self {
+        self.registrations.push(Registration::of_actor::<A>());
         self.actors.push(ActorBody::of::<A>());
         self
     }
 
-    fn with(mut self, task: impl Task, body: impl TaskBody + 'static) -> Self {
+    #[track_caller]
+    fn with<B: TaskBody + 'static>(mut self, task: impl Task, body: B) -> Self {
+        self.registrations.push(Registration::of_task::<B>(&task.identity()));
         self.tasks.push((task.identity(), Body::Task(Arc::new(body))));
         self
     }
@@ -143,6 +156,8 @@ impl Tasks {
             .into_iter()
             .chain(actors)
             .chain(self.build.capabilities()?)
+            .chain(self.build.shipment.as_ref().map(|_| Capability::ships()))
+            .chain(self.build.shipment.as_deref().filter(|_| self.shipping.also_in_process).map(Capability::shipment))
             .chain([Capability::tasks()])
             .collect())
     }

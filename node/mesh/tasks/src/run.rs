@@ -5,12 +5,12 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::{Buf, Bytes, BytesMut};
 use futures::{StreamExt, stream};
 use shoal_chunker::{Spool, SpoolDir};
-use shoal_ports::{FrameStream, Spawner};
+use shoal_ports::{Compute, FrameStream, Spawner};
 use shoal_types::{Error, Result};
 
 use crate::lock;
@@ -22,11 +22,13 @@ const FRAME_BYTES: usize = 256 << 10;
 pub(crate) struct MemoryBudget {
     free_bytes: AtomicU64,
     pub(crate) spilled_bytes: AtomicU64,
+    /// The query engine of the same peer. Each frame also counts as its exchange memory.
+    pub(crate) engine: OnceLock<Arc<dyn Compute>>,
 }
 
 impl MemoryBudget {
     pub(crate) fn new(bytes: u64) -> Arc<Self> {
-        Arc::new(Self { free_bytes: bytes.into(), spilled_bytes: 0.into() })
+        Arc::new(Self { free_bytes: bytes.into(), spilled_bytes: 0.into(), engine: OnceLock::new() })
     }
 }
 
@@ -38,17 +40,21 @@ pub(crate) struct FrameStore {
 }
 
 /// A frame in memory, which gives its share of the budget back when it is dropped.
-struct Budgeted(Bytes, Arc<MemoryBudget>);
+struct Budgeted {
+    bytes: Bytes,
+    budget: Arc<MemoryBudget>,
+    _reservation: Option<Box<dyn Send + Sync>>,
+}
 
 impl AsRef<[u8]> for Budgeted {
     fn as_ref(&self) -> &[u8] {
-        &self.0
+        &self.bytes
     }
 }
 
 impl Drop for Budgeted {
     fn drop(&mut self) {
-        self.1.free_bytes.fetch_add(self.0.len() as u64, Relaxed);
+        self.budget.free_bytes.fetch_add(self.bytes.len() as u64, Relaxed);
     }
 }
 
@@ -74,8 +80,13 @@ impl FrameStore {
     }
 
     fn keep_in_memory(&self, bytes: &[u8]) -> Option<Frame> {
+        let _reservation = match self.budget.engine.get() {
+            Some(engine) => Some(engine.reserve_prefetch(bytes.len() as u64)?),
+            None => None,
+        };
         self.budget.free_bytes.fetch_update(Relaxed, Relaxed, |free| free.checked_sub(bytes.len() as u64)).ok()?;
-        Some(Frame::Memory(Bytes::from_owner(Budgeted(Bytes::copy_from_slice(bytes), self.budget.clone()))))
+        let frame = Budgeted { bytes: Bytes::copy_from_slice(bytes), budget: self.budget.clone(), _reservation };
+        Some(Frame::Memory(Bytes::from_owner(frame)))
     }
 
     /// Blocks.

@@ -48,7 +48,7 @@ impl KnownCapabilities {
         let Some(task) = Capability::task_of(work) else { return };
         let mut preferred = match BuildRule::of_work(work) {
             BuildRule::Any if self.own.contains(&Capability::one_build()) => BTreeSet::new(),
-            BuildRule::Any | BuildRule::Only(_) => return,
+            BuildRule::Any | BuildRule::Only(_) | BuildRule::Shipped(_) => return,
             BuildRule::Prefer(builds) => builds,
         };
         preferred.insert(self.own.build().to_owned());

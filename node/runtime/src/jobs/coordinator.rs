@@ -28,6 +28,8 @@ mod release;
 mod run;
 pub(crate) mod scan_homes;
 mod settlement;
+pub(crate) mod shipment_fitness;
+mod shipped_runners;
 mod stage_log;
 pub(crate) mod standby;
 mod stopping;
@@ -60,6 +62,7 @@ use self::permissions::Permissions;
 use self::recording::RecordState;
 use self::run::{AttemptOutcome, RunningAttempt};
 use self::settlement::Settlement;
+use self::shipped_runners::ShippedRunners;
 use self::stage_log::StageLog;
 use self::task_runners::TaskRunners;
 use crate::capabilities::executors::Executor;
@@ -199,6 +202,8 @@ pub(crate) struct CoordinatorState {
     permissions: Option<Permissions>,
     /// The peers that have the job's Rust task, if it is one.
     task_runners: Option<TaskRunners>,
+    /// The code that travels with the job, if any does.
+    shipped: Option<ShippedRunners>,
     fit_peers: fit_peers::FitPeers,
     program_reports: TaskReports,
     planning_report: ProgramReport,
@@ -273,6 +278,7 @@ impl Actor for Coordinator {
             shared_pins: BTreeMap::new(),
             permissions: runs_programs.then(Permissions::default),
             task_runners: TaskRunners::of(&work, record.epoch > 0),
+            shipped: ShippedRunners::of(&jobs, &work, record.epoch > 0),
             fit_peers: Default::default(),
             program_reports: TaskReports::default(),
             planning_report: ProgramReport::default(),
@@ -428,6 +434,7 @@ impl CoordinatorState {
         actions.extend(self.give_up_on_client());
         actions.extend(self.give_up_on_runners());
         actions.extend(self.give_up_on_task_runners());
+        actions.extend(self.review_shipment());
         actions.extend(self.locate_if_changed());
         actions.extend(self.advance_ballots());
         actions.extend(self.review_needs());

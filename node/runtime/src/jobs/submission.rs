@@ -4,6 +4,7 @@ mod follower;
 pub(crate) mod lookup;
 pub(crate) mod query_source;
 mod script;
+pub(crate) mod shipping;
 pub(crate) mod steps;
 mod submitter;
 
@@ -70,6 +71,8 @@ impl Jobs {
             }
             self.check_caller(&caller)?;
             self.check_clock().await;
+            self.add_own_shipment(&mut work).await?;
+            self.check_shipment(&caller, &work, options).await?;
             self.capabilities.pin_builds(&mut work).await;
             let mut record = self.new_record(caller, work, options, terms)?;
             audit::job(&record.caller, "submit a job", record.job);
@@ -104,8 +107,9 @@ impl Jobs {
                     }
                     *writer = Arc::new(RecordWriter::after(etag));
                 }
-                if options.is_detached {
-                    self.appoint_standbys(record.job).await;
+                self.pin_shipment(&record).await;
+                if let Some(work) = record.work().filter(|_| options.is_detached) {
+                    self.appoint_standbys(record.job, work).await;
                 }
             }
             let start = CoordinatorArgs { jobs: self.clone(), record, writer, origin: JobOrigin::Client, files };

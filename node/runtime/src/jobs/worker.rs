@@ -5,6 +5,7 @@ mod flows;
 pub(crate) mod io;
 mod orders;
 mod output_retention;
+pub(crate) mod shipments;
 pub(crate) mod slots;
 pub(crate) mod waiters;
 mod waiting_reads;

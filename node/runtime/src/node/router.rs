@@ -137,6 +137,13 @@ impl Services {
                         let answer = self.jobs.clone().serve_query_source(owner, sql, options);
                         self.spawn("call", async move { send(answer.await) });
                     }
+                    Ok(Call::ShipmentFitness { shipment }) => {
+                        let jobs = self.jobs.clone();
+                        self.spawn("call", async move {
+                            let fitness = jobs.shipment_fitness_here(&shipment).await;
+                            send(Ok(Reply::ShipmentFitness { fitness }));
+                        });
+                    }
                     call => send(call.map(|call| self.reply_to(from, call))),
                 }
             }

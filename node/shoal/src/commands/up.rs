@@ -21,11 +21,10 @@ use shoal_cli::home::{ANSWER_CACHE_VAR, Home, PeerFile, SECRET_VAR};
 use shoal_cli::interrupt::{Interrupts, say};
 use shoal_cli::traces::Collector;
 use shoal_cli::units::parse_bytes;
-use shoal_engine::EngineConfig;
 use shoal_gateway::{Gateway, LocalAccess};
 use shoal_host::{
-    DiskOptions, Network, Parts, RunningPeer, cores, end_programs, end_with_parent, engine_config, host_name,
-    leave_session, memory_bytes, open_disk, programs_with, slots, this_machine,
+    DiskOptions, LocalPrograms, Network, Parts, RunningPeer, cores, end_programs, end_with_parent, engine_config,
+    host_name, leave_session, memory_bytes, open_disk, slots, this_machine,
 };
 use shoal_mesh::host::{PeerStore, listening_addresses, wait_until_joined};
 use shoal_remote::{Allowed, RemoteConfig};
@@ -129,7 +128,7 @@ impl UpArgs {
         let name = self.name.clone().or(remembered_name(&*store)?).unwrap_or_else(host_name);
         let slots = self.slots.unwrap_or_else(|| slots(cores(), memory));
         offer.gateway = Some((peer, gateway.address()));
-        let programs = self.allow_exec.then(|| programs_with(&home.programs(), offer)).transpose()?;
+        let programs = self.allow_exec.then(|| LocalPrograms::with_offer(&home.programs(), offer)).transpose()?;
         let mut parts = Parts {
             network: Network::Mesh {
                 identity,
@@ -139,7 +138,7 @@ impl UpArgs {
                 mdns: !self.no_mdns,
             },
             store,
-            engine: EngineConfig { programs, ..engine_config(slots as usize, home.spill(), memory) },
+            engine: engine_config(slots as usize, home.spill(), memory),
             memory_bytes: memory,
             files: None,
             info: PeerInfo {
@@ -159,7 +158,7 @@ impl UpArgs {
         let mut remote = RemoteConfig::new(allowed);
         remote.instance_role |= self.instance_role;
         let running = tokio::select! {
-            running = RunningPeer::start_with_remote(parts, remote) => running.inspect_err(|_| {
+            running = RunningPeer::start_with_programs(parts, remote, programs) => running.inspect_err(|_| {
                 // A secret generated for a failed start would keep the peer from joining a mesh later.
                 if is_drawn {
                     home.forget_secret();

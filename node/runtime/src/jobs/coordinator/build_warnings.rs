@@ -8,10 +8,19 @@ use super::CoordinatorState;
 /// The most peers of one build that a message names.
 const PEERS_NAMED_MAX: usize = 3;
 
+const NOT_SHIPPED: &str = "the peers of shoal up run none of this program's tasks; to use them, start them with \
+                           --allow-exec, and begin main with: let tasks = shoal_mesh::ship(tasks);";
+
 impl CoordinatorState {
     /// Notes the peers that are left out for their build, or that the job may mix builds.
     pub(super) fn warn_of_builds(&mut self) {
         let Some(task) = Capability::task_of(&self.work) else { return };
+        let known = &self.jobs.capabilities;
+        let could_ship = known.own.contains(&task) && !known.own.contains(&Capability::ships());
+        if could_ship && !known.peers_with(&Capability::engine()).is_empty() {
+            known.warn_once(NOT_SHIPPED);
+            self.planning_report.warn(NOT_SHIPPED);
+        }
         let rule = BuildRule::of_work(&self.work);
         let by_build = self.jobs.capabilities.peers_by_build(&task);
         for (build, peers) in &by_build {
@@ -23,7 +32,7 @@ impl CoordinatorState {
                 BuildRule::Only(builds) if !builds.contains(build) => {
                     format!("left out {}: {task} runs on build {}", described(), list(builds))
                 }
-                BuildRule::Any | BuildRule::Prefer(_) | BuildRule::Only(_) => continue,
+                BuildRule::Any | BuildRule::Prefer(_) | BuildRule::Only(_) | BuildRule::Shipped(_) => continue,
             };
             self.jobs.capabilities.warn_once(&warning);
             self.planning_report.warn(&warning);

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use shoal_cluster::common::lock;
 use shoal_job::{Job, PeerLoad, least_loaded_peers};
+use shoal_messages::Capability;
 use shoal_types::{JobPlan, PeerId};
 
 use super::{CoordinatorPhase, CoordinatorState};
@@ -120,7 +121,10 @@ impl Jobs {
         if self.capabilities.has_engine() {
             return configured;
         }
-        let peers = self.capabilities.same_build();
+        let mut peers = self.capabilities.same_build();
+        if self.own_shipment.get().is_some() {
+            peers.extend(self.capabilities.peers_with(&Capability::engine()));
+        }
         configured.max(peers.iter().map(|(peer, executor)| self.slots_for_calls(*peer, executor) as usize).sum())
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Job, JobConfig};
-use shoal_messages::{BuildRule, Capability};
+use shoal_messages::{BuildRule, Capability, release_of};
 use shoal_ports::CommitSearch;
 use shoal_types::{
     Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Reach, Result, Salvage, StageId,
@@ -90,7 +90,7 @@ impl CoordinatorState {
                     return Err(Error::unknown_outcome("no log tells what the first run of this request has done", ""));
                 }
             });
-            let version = jobs.info().version.clone();
+            let version = jobs.version_for_plan(&work);
             record.progress = JobProgress::Running { work, plan: plan.clone(), number, version };
             if record.is_durable {
                 // Every coordinator must run this very plan: it holds the id of the write.
@@ -145,7 +145,8 @@ impl CoordinatorState {
             self.salvage();
             return Vec::new();
         }
-        let (work, number, version) = (self.work.clone(), self.plan_number(), self.jobs.info().version.clone());
+        let (work, number) = (self.work.clone(), self.plan_number());
+        let version = self.jobs.version_for_plan(&work);
         self.record.progress = JobProgress::Running { work, plan: plan.clone(), number, version };
         if !self.record.is_durable {
             self.update_record();
@@ -206,7 +207,12 @@ impl CoordinatorState {
         let (plan, runs_programs) = (self.terms().plan, self.runs_programs());
         (self.phase, self.plans) = (CoordinatorPhase::Adopting, 1);
         self.involved.extend(jobs.capabilities.same_build().into_keys());
+        let shipment = self.shipped.as_ref().map(|shipped| shipped.shipment.clone());
         self.begin_step("adopt", async move {
+            if let Some(shipment) = shipment {
+                // A peer's outputs count as lost unless it is known to be fit.
+                jobs.await_fitness(&shipment).await;
+            }
             CoordinatorMsg::Salvaged(jobs.salvage(job, epoch, plan, runs_programs).await)
         });
     }
@@ -367,6 +373,12 @@ impl CoordinatorState {
 }
 
 impl Jobs {
+    /// The version of the peers that can go on with a plan. Other releases leave the job to them.
+    fn version_for_plan(&self, work: &JobWork) -> String {
+        let own = &self.info().version;
+        if BuildRule::is_shipped_work(work) { release_of(own).to_owned() } else { own.clone() }
+    }
+
     async fn plan(&self, work: &JobWork, query: Query, tables: Arc<Tables>) -> Result<JobPlan> {
         let compute = &self.ports.compute;
         match work {

@@ -150,7 +150,7 @@ impl CoordinatorState {
     /// Appoints the standbys that the present members give.
     pub(super) fn update_standbys(&mut self) {
         if self.recording.has_begun {
-            let standbys = self.jobs.standbys_of(self.record.job);
+            let standbys = self.jobs.standbys_for(self.record.job, &self.work);
             self.recording.told.retain(|peer| standbys.contains(peer));
             self.recording.standbys = standbys;
             self.update_standbys_if_stale();

@@ -9,8 +9,9 @@ use futures::future::{join_all, select};
 use futures::{StreamExt, stream};
 use shoal_cluster::common::background;
 use shoal_cluster::common::lock;
+use shoal_messages::{BuildRule, Capability};
 use shoal_placement::roles;
-use shoal_types::{JobId, JobStanding, PeerId, Request, Result, StandbyNote};
+use shoal_types::{JobId, JobStanding, JobWork, PeerId, Request, Result, StandbyNote};
 
 use crate::capabilities::executors::Executor;
 use crate::jobs::Jobs;
@@ -96,17 +97,28 @@ impl Standbys {
 impl Jobs {
     /// The standbys of a job that is coordinated here, the first first, with their incarnations.
     pub(crate) fn standbys_of(&self, job: JobId) -> Vec<(PeerId, u64)> {
-        let mut peers: Vec<_> =
-            self.capabilities.same_build().into_iter().filter(|(peer, _)| *peer != self.me).collect();
+        self.rank_standbys(job, self.capabilities.same_build())
+    }
+
+    /// Like `standbys_of`. A job with shipped code passes from its program to the peers that have the engine.
+    pub(super) fn standbys_for(&self, job: JobId, work: &JobWork) -> Vec<(PeerId, u64)> {
+        match BuildRule::is_shipped_work(work) {
+            true => self.rank_standbys(job, self.capabilities.peers_with(&Capability::engine())),
+            false => self.standbys_of(job),
+        }
+    }
+
+    fn rank_standbys(&self, job: JobId, candidates: BTreeMap<PeerId, Executor>) -> Vec<(PeerId, u64)> {
+        let mut peers: Vec<_> = candidates.into_iter().filter(|(peer, _)| *peer != self.me).collect();
         peers.sort_by_cached_key(|(peer, executor)| rank(job, *peer, executor.is_guest));
         peers.into_iter().take(STANDBYS).map(|(peer, executor)| (peer, executor.incarnation)).collect()
     }
 
     /// Tells the standbys of a new job, before its client is told that the mesh has it.
-    pub(crate) async fn appoint_standbys(&self, job: JobId) {
+    pub(crate) async fn appoint_standbys(&self, job: JobId, work: &JobWork) {
         let (incarnation, suspects, running_here) = (self.info().incarnation, Vec::new(), Vec::new());
         let note = StandbyNote { job, epoch: 0, sequence: 0, incarnation, suspects, running_here };
-        join_all(self.standbys_of(job).into_iter().map(|(peer, _)| self.send_note(peer, note.clone()))).await;
+        join_all(self.standbys_for(job, work).into_iter().map(|(peer, _)| self.send_note(peer, note.clone()))).await;
     }
 
     /// Returns whether the standby has the note.
@@ -142,8 +154,9 @@ impl Jobs {
             return Vec::new();
         }
         let (live, now, mut due) = (self.capabilities.same_build(), self.ports.clock.now(), Vec::new());
+        let coordinators = self.possible_coordinators();
         for (job, entry) in watched.iter_mut().filter(|(_, entry)| !entry.is_being_checked) {
-            let is_there = live.get(&entry.coordinator).is_some_and(|it| it.incarnation == entry.incarnation);
+            let is_there = coordinators.get(&entry.coordinator).is_some_and(|it| it.incarnation == entry.incarnation);
             entry.gone_since = (!is_there).then(|| entry.gone_since.unwrap_or(now));
             entry.note.sender_gone = entry.note.sender_gone.or(entry.gone_since);
             let since = entry.gone_since.unwrap_or(entry.confirmed + ASK_EVERY);
@@ -159,9 +172,16 @@ impl Jobs {
         due
     }
 
+    /// The live peers for whose jobs this peer may stand by.
+    fn possible_coordinators(&self) -> BTreeMap<PeerId, Executor> {
+        let mut peers = self.capabilities.same_build();
+        peers.extend(self.capabilities.peers_with(&Capability::ships()));
+        peers
+    }
+
     async fn check_coordinator(self: Arc<Self>, job: JobId, coordinator: PeerId) {
         let found = self.find_or_replace(job, coordinator).await;
-        let (live, now) = (self.capabilities.same_build(), self.ports.clock.now());
+        let (live, now) = (self.possible_coordinators(), self.ports.clock.now());
         let mut watched = lock(&self.standbys.0);
         // A note that came meanwhile knows better.
         let Some(entry) = watched.get_mut(&job).filter(|entry| entry.is_being_checked) else { return };

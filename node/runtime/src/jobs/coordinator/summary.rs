@@ -1,11 +1,11 @@
 //! What a coordinator tells of its job: events, progress, and what it waits for.
 
-use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobGraph, JobState, JobSummary, JobWait};
+use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobGraph, JobState, JobSummary, JobWait, PeerId};
 
 use super::{CoordinatorPhase, CoordinatorState};
 use crate::jobs::coordinator::follower_link::CoordinatorNote;
 use crate::jobs::record::title::without_url_secrets;
-use crate::jobs::without_events;
+use crate::jobs::{Jobs, without_events};
 
 impl CoordinatorState {
     pub(super) fn happened(&mut self, event: JobEvent) {
@@ -108,11 +108,24 @@ impl CoordinatorState {
             CoordinatorPhase::Planning(None) | CoordinatorPhase::Adopting => JobWait::Planning,
             CoordinatorPhase::Ended(_) => JobWait::Storing,
             CoordinatorPhase::Running => match self.job.iter().flat_map(|job| job.waits()).collect::<Vec<_>>() {
-                waits if !waits.is_empty() => return self.with_unmet_needs(self.with_ballots(waits)),
+                waits if !waits.is_empty() => {
+                    return self.with_skipped_peers(self.with_unmet_needs(self.with_ballots(waits)));
+                }
                 _ if self.delivery.is_stored => JobWait::Storing,
                 _ => JobWait::Client,
             },
         };
         vec![wait]
+    }
+}
+
+impl Jobs {
+    /// The name and short id of a peer, for messages.
+    pub(super) fn describe_peer(&self, peer: PeerId) -> String {
+        let name = match peer == self.me {
+            true => Some(self.info().name.clone()),
+            false => self.members.look(|table| Some(table.entries.get(&peer)?.info.as_ref()?.name.clone())),
+        };
+        format!("{} ({})", name.as_deref().unwrap_or("unnamed"), peer.short())
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 use ractor::call;
 use shoal_cluster::common::member_table::MemberEntry;
-use shoal_messages::Capability;
+use shoal_messages::{BuildRule, Capability};
 use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{
     Error, Etag, FlowHeader, JobId, JobStanding, JobWork, PeerId, Request, Response, Result, Salvage, wire,
@@ -163,6 +163,7 @@ impl Jobs {
     /// Whether work runs a user's code in this process, and no standby could see which task ends it.
     fn runs_alone(&self, work: &JobWork) -> bool {
         Capability::task_of(work).is_some()
+            && !BuildRule::is_shipped_work(work)
             && self.capabilities.peers_with(&Capability::to_coordinate(work)).keys().all(|peer| *peer == self.me)
     }
 
@@ -194,6 +195,16 @@ impl Jobs {
                 if *tries >= PLANNING_TRIES_MAX || *tries > 0 && since(*began_ms) < FATAL_PLANNING_MS =>
             {
                 Some(Error::invalid("the statement takes down the peers that plan it", "their logs tell why"))
+            }
+            // The executable speaks the protocol of its own release.
+            JobProgress::Running { work, version, .. }
+                if !self.capabilities.is_own_release(version) && BuildRule::is_shipped_work(work) =>
+            {
+                let what = format!("the job's program was built with release {version}, and no such peer is left");
+                Some(match self.is_write(work) {
+                    true => Error::unknown_outcome(what, ""),
+                    false => Error::invalid(what, "rebuild the program with the peers' release, and run it again"),
+                })
             }
             // Another plan would run all programs again, and no log tells what they have done.
             JobProgress::Running { work, version, .. }

@@ -12,7 +12,7 @@ use super::permissions::RUNNER_WAIT;
 use crate::capabilities::executors::Executor;
 
 /// How long a job waits for its first peer: links and capabilities may be on their way.
-const FIRST_RUNNER_WAIT: Duration = Duration::from_secs(2);
+pub(super) const FIRST_RUNNER_WAIT: Duration = Duration::from_secs(2);
 
 /// The most tasks of other peers that an error names.
 const TASKS_NAMED_MAX: usize = 8;
@@ -38,6 +38,9 @@ impl TaskRunners {
 impl CoordinatorState {
     /// The live peers that can run this job's tasks.
     pub(super) fn executors(&self) -> BTreeMap<PeerId, Executor> {
+        if let Some(shipped) = &self.shipped {
+            return self.jobs.survey_fitness(&shipped.shipment).ready;
+        }
         match &self.task_runners {
             Some(runners) => self.jobs.capabilities.peers_admitted(&runners.task, &runners.builds),
             None => self.jobs.capabilities.same_build(),

@@ -35,11 +35,10 @@ impl CoordinatorState {
             return vec![];
         }
         let (jobs, now) = (self.jobs.clone(), self.jobs.ports.clock.now());
-        self.warn_of_builds();
-        let mut present = self.executors();
-        if let Err(error) = self.require_task_runner(&present) {
-            return vec![Action::Failed(error)];
-        }
+        let mut present = match self.require_executors() {
+            Ok(present) => present,
+            Err(error) => return vec![Action::Failed(error)],
+        };
         self.locate(&present);
         let mut actions = self.resolve_deaths(&present);
         self.excluded.retain(|_, (until, _)| *until > now);

@@ -13,9 +13,9 @@ const ETAG: &str = "pinned-inputs";
 
 impl Jobs {
     /// Keeps chunks until the first sweep after the job's end. The job must have its record.
-    pub(crate) async fn pin_inputs(&self, job: JobId, chunks: &[ChunkRef]) -> Result<()> {
+    pub(crate) async fn pin_chunks(&self, job: JobId, kind: &str, chunks: &[ChunkRef]) -> Result<()> {
         for (number, chunks) in chunks.chunks(Manifest::CHUNKS_MAX).enumerate() {
-            let name = ObjectName::system(&format!("{ANSWERS}{}/{job}-inputs-{number}", key_of(job)))?;
+            let name = ObjectName::system(&format!("{ANSWERS}{}/{job}-{kind}-{number}", key_of(job)))?;
             let list = Manifest {
                 bytes: chunks.iter().map(|chunk| u64::from(chunk.bytes)).sum(),
                 etag: Etag(ETAG.into()),

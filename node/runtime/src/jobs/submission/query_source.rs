@@ -50,6 +50,12 @@ impl Jobs {
                 let sql = String::from_utf8_lossy(&source.bytes).into_owned();
                 self.call_engine(Call::QuerySource { owner: owner.id, sql, options }).await
             }
+            JobWork::Source { source, .. }
+                if owner.task_front_end.is_some() && matches!(owner.caller, Caller::Owner) =>
+            {
+                let sql = String::from_utf8_lossy(&source.bytes).into_owned();
+                self.clone().start_query_source(owner.id, sql, options).await
+            }
             _ => {
                 let caller = owner.caller.clone();
                 let terms = owner.terms.clone();
@@ -80,13 +86,18 @@ impl Jobs {
         Err(failure)
     }
 
-    /// Answers [`Call::QuerySource`]. This peer also deletes the rows, since the program may exit with its job.
+    /// Answers [`Call::QuerySource`].
     pub(crate) async fn serve_query_source(
         self: Arc<Self>,
         owner: JobId,
         sql: String,
         options: JobOptions,
     ) -> Result<Reply> {
+        Ok(Reply::QuerySource { job: self.start_query_source(owner, sql, options).await? })
+    }
+
+    /// Starts the statement here. This peer also deletes the rows, since the program may exit with its job.
+    async fn start_query_source(self: Arc<Self>, owner: JobId, sql: String, options: JobOptions) -> Result<JobId> {
         let work = JobWork::Query(Query::new(sql));
         let (answer, _) = self.submit(Caller::Owner, work, options, Arc::default(), Vec::new()).await?;
         let job = answer.job;
@@ -102,7 +113,7 @@ impl Jobs {
                 }
             }
         });
-        Ok(Reply::QuerySource { job })
+        Ok(job)
     }
 
     /// Deletes the rows that were left because the peer that ran their query has stopped.

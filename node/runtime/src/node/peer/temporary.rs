@@ -1,16 +1,19 @@
-//! Replicated chunks without a name, for the broadcast values and cached datasets of Rust programs.
+//! Replicated chunks without a name, for the broadcast values, cached datasets and executables of Rust programs.
 
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::FutureExt;
 use shoal_cluster::common::client_load::ClientRequest;
+use shoal_messages::Shipment;
 use shoal_objects::chunks::temporary;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::BoxFuture;
 use shoal_types::{ChunkId, ChunkRef, Error, JobId, Result};
 
 use super::Peer;
+use crate::jobs::submission::shipping::PackedShipment;
+use crate::jobs::worker::shipments::ShipmentHost;
 use crate::services::Services;
 
 /// Stores chunks that are deleted soon after no peer holds them. It does not keep its peer alive.
@@ -31,12 +34,31 @@ impl Peer {
         TemporaryStore(Arc::downgrade(&self.services))
     }
 
+    /// Has the jobs of this program's tasks carry its code. It is for the hosting process, and checks no rights.
+    #[doc(hidden)]
+    pub fn ship_code(&self, packed: PackedShipment) {
+        self.services.jobs.ship_code(packed);
+    }
+
+    /// Stores that code if need be. Returns `None` if the program runs its tasks itself.
+    #[doc(hidden)]
+    pub fn own_shipment(&self) -> BoxFuture<'static, Result<Option<Arc<Shipment>>>> {
+        let jobs = self.services.jobs.clone();
+        async move { jobs.store_own_shipment().await }.boxed()
+    }
+
+    /// Lets this peer run the code that others ship. It is for the hosting process, and checks no rights.
+    #[doc(hidden)]
+    pub fn host_shipments(&self, host: Arc<dyn ShipmentHost>) {
+        self.services.jobs.host_shipments(host);
+    }
+
     /// Keeps chunks until a detached job has ended, whichever peers stop meanwhile.
     #[doc(hidden)]
     pub fn pin_job_inputs(&self, job: JobId, chunks: Vec<ChunkRef>) -> BoxFuture<'_, Result<()>> {
         async move {
             self.check_admin("keep the inputs of a job")?;
-            self.services.jobs.pin_inputs(job, &chunks).await
+            self.services.jobs.pin_chunks(job, "inputs", &chunks).await
         }
         .boxed()
     }

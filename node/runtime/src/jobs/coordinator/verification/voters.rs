@@ -68,11 +68,7 @@ impl CoordinatorState {
 
     /// A peer's name and id, as `shoal status` lists them.
     pub(crate) fn name_of(&self, peer: PeerId) -> String {
-        let name = match peer == self.jobs.me {
-            true => Some(self.jobs.info().name.clone()),
-            false => self.jobs.members.look(|table| Some(table.entries.get(&peer)?.info.as_ref()?.name.clone())),
-        };
-        format!("{} ({})", name.as_deref().unwrap_or("unnamed"), peer.short())
+        self.jobs.describe_peer(peer)
     }
 
     pub(super) fn names_of(&self, peers: impl Iterator<Item = PeerId>) -> String {

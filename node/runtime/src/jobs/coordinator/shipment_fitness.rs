@@ -1,0 +1,208 @@
+//! Asks peers whether they can run a shipment, and remembers their answers for all of its jobs.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use shoal_cluster::common::lock;
+use shoal_messages::{Call, Capability, Reply, Shipment, release_of};
+use shoal_types::{Error, ErrorClass, Fitness, PeerId};
+
+use crate::capabilities::executors::Executor;
+use crate::jobs::Jobs;
+
+/// The pauses before a peer is asked again: after a lasting reason, and after a failure that may pass.
+const UNFIT_PAUSE: Duration = Duration::from_secs(30);
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The answers about a shipment are forgotten when no job has needed them for so long.
+const ANSWERS_KEPT: Duration = Duration::from_secs(600);
+
+/// How long a new job waits for the first fit peer, and then for the others. It starts without those that are late.
+const FIRST_ANSWER_WAIT: Duration = Duration::from_secs(10);
+const LATER_ANSWERS_WAIT: Duration = Duration::from_secs(1);
+const ANSWERS_POLL: Duration = Duration::from_millis(5);
+
+/// The most reasons in an error, and the most peers that it names for each.
+const REASONS_MAX: usize = 8;
+const PEERS_NAMED_MAX: usize = 3;
+
+/// The answers of peers, by the id of the shipment.
+#[derive(Default)]
+pub(crate) struct ShipmentAnswers(Mutex<BTreeMap<String, Answers>>);
+
+#[derive(Default)]
+struct Answers {
+    by_peer: BTreeMap<PeerId, Answer>,
+    first_ready: Option<Duration>,
+    last_used: Duration,
+}
+
+struct Answer {
+    incarnation: u64,
+    fitness: Fitness,
+    /// `None` while a question is open, and once the peer is ready.
+    ask_at: Option<Duration>,
+}
+
+/// The live peers that might run a shipment, by what is known of them.
+#[derive(Default, PartialEq)]
+pub(crate) struct FitnessSurvey {
+    pub(super) ready: BTreeMap<PeerId, Executor>,
+    pub(super) preparing: Vec<PeerId>,
+    pub(super) unfit: BTreeMap<PeerId, Error>,
+    /// Whether a peer that was ready is no longer live.
+    misses_fit_peer: bool,
+}
+
+impl FitnessSurvey {
+    /// Whether all peers have given a lasting reason.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.ready.is_empty() && self.preparing.is_empty() && !self.unfit.is_empty() && !self.may_improve()
+    }
+
+    /// Whether a peer may become ready without any change of its configuration.
+    pub(super) fn may_improve(&self) -> bool {
+        self.misses_fit_peer || self.unfit.values().any(|error| error.class() == ErrorClass::Retry)
+    }
+}
+
+impl Jobs {
+    /// Returns what is known now, and sends the questions that are due.
+    pub(super) fn survey_fitness(self: &Arc<Self>, shipment: &Arc<Shipment>) -> FitnessSurvey {
+        let ready = self.capabilities.peers_with(&Capability::shipment(&shipment.id));
+        let mut survey = FitnessSurvey { ready, unfit: self.engines_of_other_releases(), ..Default::default() };
+        for (peer, executor) in self.capabilities.peers_with(&Capability::engine()) {
+            match self.shipment_fitness(peer, executor.incarnation, shipment) {
+                Fitness::Ready { .. } => _ = survey.ready.insert(peer, executor),
+                Fitness::Unfit(error) => _ = survey.unfit.insert(peer, error),
+                _ => survey.preparing.push(peer),
+            }
+        }
+        if let Some(answers) = lock(&self.shipment_answers.0).get(&shipment.id) {
+            let mut fit = answers.by_peer.iter().filter(|(_, answer)| matches!(answer.fitness, Fitness::Ready { .. }));
+            survey.misses_fit_peer = fit.any(|(peer, _)| !survey.ready.contains_key(peer));
+        }
+        survey
+    }
+
+    /// Waits briefly for the first answers about a shipment. The quickest peer would otherwise get all tasks.
+    pub(crate) async fn await_fitness(self: &Arc<Self>, shipment: &Arc<Shipment>) -> FitnessSurvey {
+        let began = self.ports.clock.now();
+        loop {
+            let survey = self.survey_fitness(shipment);
+            let first_ready = lock(&self.shipment_answers.0).get(&shipment.id).and_then(|answers| answers.first_ready);
+            let deadline = first_ready.map_or(began + FIRST_ANSWER_WAIT, |ready| ready + LATER_ANSWERS_WAIT);
+            if survey.preparing.is_empty() || self.ports.clock.now() >= deadline {
+                return survey;
+            }
+            self.ports.clock.sleep(ANSWERS_POLL).await;
+        }
+    }
+
+    /// Returns the latest answer of this incarnation of a peer, and asks it in the background if that is due.
+    pub(crate) fn shipment_fitness(
+        self: &Arc<Self>,
+        peer: PeerId,
+        incarnation: u64,
+        shipment: &Arc<Shipment>,
+    ) -> Fitness {
+        let now = self.ports.clock.now();
+        let mut all = lock(&self.shipment_answers.0);
+        if !all.contains_key(&shipment.id) {
+            all.retain(|_, answers| now < answers.last_used + ANSWERS_KEPT);
+        }
+        let answers = all.entry(shipment.id.clone()).or_default();
+        answers.last_used = now;
+        let unasked = || Answer { incarnation, fitness: Fitness::Preparing, ask_at: Some(now) };
+        let answer = answers.by_peer.entry(peer).or_insert_with(unasked);
+        if answer.incarnation != incarnation {
+            *answer = unasked();
+        }
+        if answer.ask_at.take_if(|at| *at <= now).is_some() {
+            let jobs = self.clone();
+            let shipment = shipment.clone();
+            self.spawn("shipment fitness", async move {
+                let fitness = jobs.ask_shipment_fitness(peer, &shipment).await;
+                jobs.remember_fitness(peer, incarnation, &shipment, fitness);
+            });
+        }
+        answer.fitness.clone()
+    }
+
+    /// Asks a peer, perhaps this one. A peer that is not reached is unfit with an error that may pass.
+    pub(crate) async fn ask_shipment_fitness(self: &Arc<Self>, peer: PeerId, shipment: &Arc<Shipment>) -> Fitness {
+        if peer == self.me {
+            return self.shipment_fitness_here(shipment).await;
+        }
+        let reply = async {
+            let call = Call::ShipmentFitness { shipment: shipment.clone() }.encode()?;
+            Reply::decode(&self.ports.transport.call(peer, call, self.config.timing.call).await?)
+        };
+        match reply.await {
+            Ok(Reply::ShipmentFitness { fitness }) => fitness,
+            Ok(_) => Fitness::Unfit(Error::invalid("its release runs no shipped code", "upgrade it")),
+            Err(error) => Fitness::Unfit(error),
+        }
+    }
+
+    /// The error of a job that no peer can run. It gives each reason once.
+    pub(crate) fn no_fit_peer(&self, shipment: &Shipment, survey: &FitnessSurvey) -> Error {
+        let what = format!("no peer can run the shipped program '{}'", shipment.program);
+        if survey.unfit.is_empty() {
+            let hint = "start one with: shoal up --allow-exec; or run the tasks here with Tasks::also_in_process";
+            return Error::invalid(format!("{what}: no peer of shoal up is reachable"), hint);
+        }
+        let mut by_reason = BTreeMap::<_, Vec<PeerId>>::new();
+        for (peer, error) in &survey.unfit {
+            by_reason.entry((error.to_string(), error.hint())).or_default().push(*peer);
+        }
+        let mut parts = vec![what];
+        let mut hints = Vec::new();
+        for ((reason, hint), peers) in by_reason.into_iter().take(REASONS_MAX) {
+            let mut names: Vec<_> = peers.iter().take(PEERS_NAMED_MAX).map(|peer| self.describe_peer(*peer)).collect();
+            if peers.len() > PEERS_NAMED_MAX {
+                names.push(format!("and {} more", peers.len() - PEERS_NAMED_MAX));
+            }
+            parts.push(format!("{}: {reason}", names.join(", ")));
+            if !hint.is_empty() && !hints.contains(&hint) {
+                hints.push(hint);
+            }
+        }
+        Error::invalid(parts.join("; "), hints.join("; "))
+    }
+
+    fn remember_fitness(&self, peer: PeerId, incarnation: u64, shipment: &Shipment, fitness: Fitness) {
+        let now = self.ports.clock.now();
+        let mut all = lock(&self.shipment_answers.0);
+        let Some(Answers { by_peer, first_ready, .. }) = all.get_mut(&shipment.id) else { return };
+        let Some(answer) = by_peer.get_mut(&peer).filter(|answer| answer.incarnation == incarnation) else { return };
+        answer.ask_at = match &fitness {
+            Fitness::Ready { .. } => {
+                first_ready.get_or_insert(now);
+                None
+            }
+            Fitness::Unfit(error) if error.class() == ErrorClass::Retry => Some(now + RETRY_PAUSE),
+            Fitness::Unfit(_) => Some(now + UNFIT_PAUSE),
+            _ => Some(now),
+        };
+        // A peer keeps its reason while it tries again, so that no job waits forever for one that always fails slowly.
+        if fitness != Fitness::Preparing {
+            answer.fitness = fitness;
+        }
+    }
+
+    /// The live peers of `shoal up` that run another release. Their versions have no hash of capabilities.
+    fn engines_of_other_releases(&self) -> BTreeMap<PeerId, Error> {
+        let own = release_of(&self.config.info.version);
+        let reason = |version: &str| {
+            let what = format!("it runs release {version} of Shoal, and the program was built with {own}");
+            Error::invalid(what, "use the same release for shoal-mesh and for the peers")
+        };
+        self.members.look(|table| {
+            let versions = table.live().filter_map(|(peer, entry)| Some((peer, entry.info.as_ref()?.version.as_str())));
+            let others = versions.filter(|(_, version)| *version != own && release_of(version) == *version);
+            others.map(|(peer, version)| (peer, reason(version))).collect()
+        })
+    }
+}

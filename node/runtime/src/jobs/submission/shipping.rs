@@ -1,0 +1,159 @@
+//! Stores this program's executables, and adds them to the jobs of its tasks. See `docs/design/shipping.md`.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures::lock::Mutex;
+use futures::{StreamExt, TryStreamExt, stream};
+use shoal_cluster::common::ServiceFuture;
+use shoal_cluster::common::client_load::ClientRequest;
+use shoal_messages::{BuildRule, Capability, Shipment, release_of};
+use shoal_objects::gc::holds::Hold;
+use shoal_types::{Caller, JobOptions, JobWork, Result};
+
+use crate::jobs::Jobs;
+use crate::jobs::record::JobRecord;
+
+/// The chunks are confirmed again after this time: a peer that sleeps or is cut off for minutes loses its holds.
+const CONFIRMED_FOR_MS: u64 = 60_000;
+
+/// Chunks that are written at the same time.
+const CHUNKS_AT_ONCE: usize = 4;
+
+/// Attempts to record the chunks of a job. Each waits for a quorum by itself.
+const PIN_ATTEMPTS: u32 = 3;
+
+/// A shipment before it is stored.
+pub struct PackedShipment {
+    /// Its executables list no chunks yet.
+    pub shipment: Shipment,
+    /// For each executable, the contents of its chunks.
+    pub pieces: Vec<Vec<Bytes>>,
+}
+
+/// The code that this peer ships.
+pub(crate) struct OwnShipment {
+    packed: PackedShipment,
+    stored: Mutex<Option<StoredShipment>>,
+}
+
+struct StoredShipment {
+    shipment: Arc<Shipment>,
+    confirmed_ms: u64,
+    _holds: Vec<Hold>,
+}
+
+impl Jobs {
+    pub(crate) fn ship_code(&self, packed: PackedShipment) {
+        self.own_shipment.get_or_init(|| OwnShipment { packed, stored: Mutex::new(None) });
+    }
+
+    /// Stores this program's code at the first call. Returns `None` while no peer of `shoal up` has been seen.
+    pub(crate) fn store_own_shipment(&self) -> ServiceFuture<'_, Result<Option<Arc<Shipment>>>> {
+        Box::pin(async move {
+            let Some(own) = self.own_shipment.get() else { return Ok(None) };
+            let mut stored = own.stored.lock().await;
+            if stored.is_none() && !self.knows_stock_peer() {
+                return Ok(None);
+            }
+            if let Some(stored) = &mut *stored
+                && self.is_still_stored(stored).await
+            {
+                return Ok(Some(stored.shipment.clone()));
+            }
+            Ok(Some(stored.insert(self.store_shipment(&own.packed).await?).shipment.clone()))
+        })
+    }
+
+    /// Adds this program's code to a job of one of its tasks, unless the job names its builds.
+    pub(super) async fn add_own_shipment(&self, work: &mut JobWork) -> Result<()> {
+        let ships = self.own_shipment.get().is_some();
+        let Some(task) = Capability::task_of(work).filter(|task| ships && self.capabilities.own.contains(task)) else {
+            return Ok(());
+        };
+        if [BuildRule::Any, BuildRule::ONE].contains(&BuildRule::of_work(work))
+            && let JobWork::Source { source, .. } = work
+        {
+            let rule = self.store_own_shipment().await?.map_or(BuildRule::ONE, BuildRule::Shipped);
+            source.front_end = rule.front_end(&task);
+        }
+        Ok(())
+    }
+
+    /// Refuses shipped code that the caller may not run, or that all peers refuse.
+    pub(super) async fn check_shipment(
+        self: &Arc<Self>,
+        caller: &Caller,
+        work: &JobWork,
+        options: JobOptions,
+    ) -> Result<()> {
+        if !BuildRule::is_shipped_work(work) {
+            return Ok(());
+        }
+        // A worker's calls into the mesh have the rights of its peer.
+        caller.check_admin("run shipped Rust code")?;
+        let BuildRule::Shipped(shipment) = BuildRule::of_work(work) else { return Ok(()) };
+        let survey = self.await_fitness(&shipment).await;
+        if !survey.is_refused() {
+            return Ok(());
+        }
+        // A repeated request needs no peer to find its job.
+        if let Some(request) = options.request_id
+            && self.read_record(self.new_job_id(Some(caller.scoped(request)))).await?.is_some()
+        {
+            return Ok(());
+        }
+        Err(self.no_fit_peer(&shipment, &survey))
+    }
+
+    /// Keeps the code of a recorded job until its end, even across a restart of the whole mesh.
+    pub(super) async fn pin_shipment(&self, record: &JobRecord) {
+        let Some(BuildRule::Shipped(shipment)) = record.work().map(|work| BuildRule::of_work(work)) else { return };
+        let chunks: Vec<_> = shipment.chunks().cloned().collect();
+        // The job already exists, so it starts in any case. Its coordinators hold the chunks too.
+        for _ in 0..PIN_ATTEMPTS {
+            match self.pin_chunks(record.job, "code", &chunks).await {
+                Ok(()) => return,
+                Err(error) => tracing::warn!(%error, job = %record.job, "could not record the executables of a job"),
+            }
+        }
+    }
+
+    /// Whether any peer of `shoal up` is known, alive or not. Its version has no hash of capabilities.
+    fn knows_stock_peer(&self) -> bool {
+        self.members.look(|table| {
+            let mut infos = table.entries.values().filter_map(|entry| entry.info.as_ref());
+            infos.any(|info| release_of(&info.version) == info.version)
+        })
+    }
+
+    async fn is_still_stored(&self, stored: &mut StoredShipment) -> bool {
+        let now_ms = self.ports.clock.wall_ms();
+        if now_ms.abs_diff(stored.confirmed_ms) >= CONFIRMED_FOR_MS {
+            let chunks: Vec<_> = stored.shipment.chunks().map(|chunk| chunk.id).collect();
+            if self.gc.confirm_hold(&chunks).await.is_err() {
+                return false;
+            }
+            stored.confirmed_ms = now_ms;
+        }
+        true
+    }
+
+    /// Writes the chunks. An owner that already has a chunk is not sent it again.
+    async fn store_shipment(&self, packed: &PackedShipment) -> Result<StoredShipment> {
+        let _request = ClientRequest::begin(&self.node);
+        let mut shipment = packed.shipment.clone();
+        let mut holds = Vec::new();
+        for (executable, pieces) in shipment.executables.iter_mut().zip(&packed.pieces) {
+            let puts: Vec<_> = pieces.iter().map(|piece| self.gc.put_temporary(piece.clone())).collect();
+            let mut puts = stream::iter(puts).buffered(CHUNKS_AT_ONCE);
+            while let Some((chunk, hold)) = puts.try_next().await? {
+                executable.chunks.push(chunk);
+                holds.push(hold);
+            }
+        }
+        let bytes: u64 = shipment.chunks().map(|chunk| u64::from(chunk.bytes)).sum();
+        tracing::info!(shipment = %shipment.id, bytes, "stored this program's executables");
+        Ok(StoredShipment { shipment: Arc::new(shipment), confirmed_ms: self.ports.clock.wall_ms(), _holds: holds })
+    }
+}
