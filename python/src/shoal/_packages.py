@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from types import MappingProxyType
-from typing import Union
+from typing import Any, Union
 
 from ._error import Error
 from ._python import Python
@@ -59,12 +59,19 @@ class PackageStore(ABC):
         base = self._python.base or self._python.path
         interpreter = None if base == "python3" else base
         try:
-            pinned = self._pinned[wanted[0]] if is_stored else pin(wanted, WORKER_PACKAGES, interpreter)
+            if is_stored:
+                pinned = self._pinned[wanted[0]]
+            else:
+                pinned = pin(wanted, WORKER_PACKAGES, interpreter, self._peer_platforms())
             lock = self._store_packages(*pinned, bucket)
         except PinningError as error:
             raise Error(*error.args) from None
         self._pinned = {**self._pinned, lock: pinned}
         return lock
+
+    def _peer_platforms(self) -> Sequence[Mapping[str, Any]]:
+        """Returns the platforms that the peers report. Without any, wheels are chosen for this machine."""
+        return ()
 
     @abstractmethod
     def _store_packages(self, cache: Path, files: Sequence[str], bucket: str | None) -> str:

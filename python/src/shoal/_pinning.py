@@ -12,6 +12,7 @@ import importlib.metadata
 import importlib.util
 import json
 import os
+import platform
 import re
 import shutil
 import subprocess
@@ -20,12 +21,13 @@ import sysconfig
 import tempfile
 import time
 import zipfile
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
-#: Names the platform of the peers, where it is not that of this machine.
+#: Names the platform of the wheels, instead of those that the peers report.
 PLATFORM_VAR = "SHOAL_PACKAGES_PLATFORM"
 #: Names packages, with commas between, that are taken from pip's index even if others of their names are installed.
 TRUSTED_VAR = "SHOAL_PACKAGES_FROM_INDEX"
@@ -38,19 +40,81 @@ ERROR_LINES_MAX = 15
 
 _FILE_ENDINGS = (".txt", ".in", ".lock", ".pip")
 #: The files of other tools. Pip would take most of these names for packages of its index.
-_FOREIGN_FILE = re.compile(r"(.*/)?((uv|poetry|pdm|pixi|Pipfile)\.lock|Pipfile|setup\.(py|cfg)|.*\.(toml|ya?ml))")
+_FOREIGN_FILE = re.compile(r"(.*[/\\])?((uv|poetry|pdm|pixi|Pipfile)\.lock|Pipfile|setup\.(py|cfg)|.*\.(toml|ya?ml))")
 #: A line that may mean something else tomorrow: a path, a URL, or another file.
-_CHANGEABLE = re.compile(r"\.|-[rcef]|--(req|con|edi|find)|[^-].*(/|\.(whl|zip|gz)\b)|/")
+_CHANGEABLE = re.compile(r"\.|-[rcef]|--(req|con|edi|find)|[^-].*(/|\\\S|\.(whl|zip|gz)\b)|/")
 #: These install public packages, and patch them.
 _DISTRIBUTORS = ("conda", "debian", "dpkg", "rpm")
 _NAMESAKE_HINT = (
     "if it is your own, name its wheel, folder or URL, or give pip its index with PIP_INDEX_URL; "
     f"if the one in pip's index is right, set {TRUSTED_VAR}={{}}"
 )
+#: Runs pip with the peers' environment markers. Its --platform alone selects the dependencies of this machine.
+_PIP_WITH_MARKERS = """
+import json, runpy, sys
+sys.path[:] = filter(None, [sys.argv.pop(1), *sys.path])
+from pip._vendor.packaging import markers
+environment = {**markers.default_environment(), **json.loads(sys.argv.pop(1))}
+markers.default_environment = environment.copy
+runpy.run_module("pip", run_name="__main__", alter_sys=True)
+"""
+#: The older names of platform tags, by the minor version of glibc.
+_LEGACY_TAGS = {17: "manylinux2014", 12: "manylinux2010", 5: "manylinux1"}
 
 
 class PinningError(Exception):
     """A message and a hint."""
+
+
+class Platform(NamedTuple):
+    """A peer's operating system, processor and version of glibc, as it reports them."""
+
+    os: str
+    arch: str
+    glibc: tuple[int, ...] = ()
+
+    @property
+    def name(self) -> str:
+        """Its name in a lock file."""
+        return f"{self.os}-{self.arch}"
+
+    @property
+    def tag(self) -> str:
+        """The newest platform tag of the wheels that it runs."""
+        if self.os == "macos":
+            return f"macosx_13_0_{self.arch.replace('aarch64', 'arm64')}"
+        return "manylinux_{}_{}_{}".format(*self.glibc, self.arch) if self.glibc else f"musllinux_1_2_{self.arch}"
+
+    def is_like_this_machine(self) -> bool:
+        own = sys.platform.replace("darwin", "macos"), platform.machine().replace("arm64", "aarch64")
+        return (self.os, self.arch) == own
+
+    def has_glibc_for(self, wheel: Path) -> bool:
+        tags = wheel.stem.rpartition("-")[2].split(".")
+        return not self.glibc or not {"any", f"linux_{self.arch}", *_tags(self.tag)}.isdisjoint(tags)
+
+
+class _Pip(NamedTuple):
+    """How pip obtains wheels."""
+
+    #: Packages that must not be built from source.
+    unbuilt: Collection[str]
+    #: The platform for which it only downloads. Without one, it downloads or builds for this machine.
+    tag: str | None = None
+    #: A folder with wheels in pure Python that were built here.
+    built: Path | None = None
+
+
+class _Request(NamedTuple):
+    """The packages to pin."""
+
+    wanted: Sequence[str]
+    also: Sequence[str]
+    #: The requirements, with the contents of their files.
+    lines: list[str]
+    installed: Mapping[str, str]
+    #: The versions that were chosen for other platforms of the same mesh.
+    required: Mapping[str, str]
 
 
 def is_lock(name: str) -> bool:
@@ -65,10 +129,16 @@ def split(text: str) -> list[str]:
     return [part.strip() for part in parts if part.strip()]
 
 
-def pin(wanted: Sequence[str], also: Sequence[str] = (), interpreter: str | None = None) -> tuple[Path, list[str]]:
+def pin(
+    wanted: Sequence[str],
+    also: Sequence[str] = (),
+    interpreter: str | None = None,
+    peers: Sequence[Mapping[str, Any]] = (),
+) -> tuple[Path, list[str]]:
     """Returns the cache, and the files in it that a peer needs. The last one is the lock file.
 
     ``wanted`` has requirements, and files of them. ``also`` has plain names. Peers build on ``interpreter``.
+    ``peers`` has the platform that each of them reports.
     """
     for item in wanted:
         if item.startswith("-"):
@@ -82,16 +152,17 @@ def pin(wanted: Sequence[str], also: Sequence[str] = (), interpreter: str | None
         raise PinningError("no package is named", "for example: numpy, or requirements.txt")
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute() / "shoal" / "packages"
     installed = _installed_versions()
+    lines = [line for item in wanted for line in (_lines_of(Path(item)) if item.endswith(_FILE_ENDINGS) else [item])]
     try:
         cache.mkdir(parents=True, exist_ok=True)
-        wheels = _wheels_of(wanted, also, installed, cache)
+        wheels = _wheels_for_mesh(_Request(wanted, also, lines, installed, {}), _platforms_of(peers), cache)
         python = "{}.{}".format(*sys.version_info)
         lock = json.dumps({"format": 1, "python": python, "interpreter": interpreter, "wheels": wheels}, indent=1)
         name = f"{hashlib.sha256(lock.encode()).hexdigest()}.lock"
         _write(cache / name, lock)
     except OSError as error:
         raise _cache_error(cache, error) from None
-    for package, version in (_release_of(wheel["file"]) for wheel in wheels):
+    for package, version in dict(_release_of(wheel["file"]) for wheel in wheels).items():
         if (own := installed.get(package, version)) != version:
             print(f"warning: the peers get {package} {version}, and this Python has {own}", file=sys.stderr)
     return cache, [*(f"{wheel['sha256']}/{wheel['file']}" for wheel in wheels), name]
@@ -114,18 +185,64 @@ def _cache_error(cache: Path, error: OSError) -> PinningError:
     return PinningError(f"cannot keep wheels in '{cache}': {error}", "XDG_CACHE_HOME names another place")
 
 
-def _wheels_of(
-    wanted: Sequence[str], also: Sequence[str], installed: Mapping[str, str], cache: Path
-) -> list[dict[str, Any]]:
+def _platforms_of(peers: Sequence[Mapping[str, Any]]) -> list[Platform]:
+    """Lists the distinct platforms: the most common processor first, and for each the oldest glibc first."""
+    if os.environ.get(PLATFORM_VAR):
+        return []
+    found = [
+        Platform(peer["os"], peer["arch"], tuple(map(int, re.findall(r"\d+", peer.get("glibc") or "")[:2])))
+        for peer in peers
+    ]
+    if not found and sys.platform == "win32":
+        # Releases before 0.6.0 report nothing, and were built only for this processor.
+        return [Platform("linux", "x86_64", (2, 28))]
+    counts = Counter(target.name for target in found)
+    return sorted(
+        set(found),
+        key=lambda target: (-counts[target.name], not target.is_like_this_machine(), not target.glibc, target),
+    )
+
+
+def _wheels_for_mesh(request: _Request, targets: Sequence[Platform], cache: Path) -> list[dict[str, Any]]:
+    """Pins the same versions for each platform. Those that have no wheels are left out, unless all are."""
+    if not targets:
+        return _wheels_of(request, None, cache)
+    pinned: dict[str, list[dict[str, Any]]] = {}
+    failures: list[tuple[Platform, PinningError]] = []
+    for target in targets:
+        # The wheels for an older glibc also run with a newer one.
+        if target.name in pinned:
+            continue
+        required = dict(_release_of(wheel["file"]) for wheels in pinned.values() for wheel in wheels)
+        try:
+            pinned[target.name] = _wheels_of(request._replace(required=required), target, cache)
+        except PinningError as error:
+            failures.append((target, error))
+    if not pinned:
+        raise failures[0][1]
+    for target, failure in failures:
+        print(f"warning: the peers on {target.tag} get no tasks: {failure.args[0]}", file=sys.stderr)
+    first = next(iter(pinned.values()))
+    if all(pinned.get(target.name) == first for target in targets):
+        return first
+    merged: dict[str, dict[str, Any]] = {}
+    for name, wheels in sorted(pinned.items()):
+        for wheel in wheels:
+            merged.setdefault(wheel["sha256"], {**wheel, "platforms": []})["platforms"].append(name)
+    return list(merged.values())
+
+
+def _wheels_of(request: _Request, target: Platform | None, cache: Path) -> list[dict[str, Any]]:
     """The wheels of the last time, unless the request or the installed version of one has changed."""
-    lines = [line for item in wanted for line in (_lines_of(Path(item)) if item.endswith(_FILE_ENDINGS) else [item])]
+    lines = request.lines
     settings = sorted(its for its in os.environ.items() if its[0].startswith((PLATFORM_VAR, TRUSTED_VAR, "PIP_")))
-    request = json.dumps([sorted(lines), list(also), settings, sys.version, sys.prefix, sysconfig.get_platform()])
-    note = cache / f"{hashlib.sha256(request.encode()).hexdigest()}.pins"
+    python = [sys.version, sys.prefix, sysconfig.get_platform()]
+    key = json.dumps([sorted(lines), list(request.also), settings, python, target, request.required])
+    note = cache / f"{hashlib.sha256(key.encode()).hexdigest()}.pins"
 
     def installed_of(wheels: list[dict[str, Any]]) -> list[list[str | None]]:
         names = [_release_of(wheel["file"])[0] for wheel in wheels]
-        return [[installed.get(name), _fingerprint(name)] for name in names]
+        return [[request.installed.get(name), _fingerprint(name)] for name in names]
 
     wheels: list[dict[str, Any]]
     with suppress(OSError, ValueError):
@@ -138,7 +255,7 @@ def _wheels_of(
     print("pinning packages, and fetching their wheels", file=sys.stderr)
     with tempfile.TemporaryDirectory(dir=cache) as scratch:
         guarded = _guarded_packages(lines)
-        _fetch(wanted, also, lines, installed, Path(scratch), _unbuilt_packages(guarded))
+        _fetch_for(target, request, Path(scratch), _unbuilt_packages(guarded))
         for path in sorted(Path(scratch).glob("*.whl")):
             if own := guarded.get(_release_of(path.name)[0]):
                 _refuse_namesake(path, own)
@@ -148,28 +265,49 @@ def _wheels_of(
     return wheels
 
 
-def _fetch(
-    wanted: Sequence[str],
-    also: Sequence[str],
-    lines: list[str],
-    installed: Mapping[str, str],
-    into: Path,
-    unbuilt: Collection[str],
-) -> None:
-    """Prefers the versions that are installed here, since pickles depend on them. Takes only wheels of ``unbuilt``."""
+def _fetch_for(target: Platform | None, request: _Request, into: Path, unbuilt: Collection[str]) -> None:
+    """Fetches the wheels for one platform. Packages in pure Python can be built here for any platform."""
+    if target is None:
+        return _fetch(request, into, _Pip(unbuilt, os.environ.get(PLATFORM_VAR)))
+    built = into / "built"
+    built.mkdir()
+    if target.is_like_this_machine():
+        _fetch(request, built, _Pip(unbuilt))
+        wheels = list(built.glob("*.whl"))
+        if all(map(target.has_glibc_for, wheels)):
+            for wheel in wheels:
+                wheel.replace(into / wheel.name)
+            return
+    else:
+        try:
+            return _fetch(request, into, _Pip(unbuilt, target.tag))
+        except PinningError as error:
+            try:
+                _fetch(request, built, _Pip(unbuilt))
+            except PinningError:
+                raise error from None
+    compiled = [wheel for wheel in built.glob("*.whl") if not wheel.name.endswith("-any.whl")]
+    for wheel in [*compiled, *into.glob("*.whl")]:
+        wheel.unlink()
+    _fetch(request, into, _Pip(unbuilt, target.tag, built))
+
+
+def _fetch(request: _Request, into: Path, pip: _Pip) -> None:
+    """Prefers the versions that are installed here, since pickles depend on them."""
+    wanted, also, lines, installed, required = request
     arguments = [part for item in wanted for part in (["-r", item] if item.endswith(_FILE_ENDINGS) else [item])]
-    required: dict[str, str] = {}
     if any("--hash" in line for line in lines):
         # Beside requirements with hashes, pip takes none without.
-        _run_pip(arguments, {}, into, unbuilt)
-        arguments, required = [], dict(_release_of(path.name) for path in into.glob("*.whl"))
-    arguments += [name for name in also if name not in required]
+        _run_pip(arguments, {}, into, pip)
+        arguments = []
+    hashed = dict(_release_of(path.name) for path in into.glob("*.whl"))
+    arguments += [name for name in also if name not in hashed]
     if not arguments:
         return
     preferred = dict(installed)
     while True:
         try:
-            return _run_pip(arguments, {**preferred, **required}, into, unbuilt)
+            return _run_pip(arguments, {**preferred, **required, **hashed}, into, pip)
         except PinningError as error:
             blamed = {_normal(name) for name in re.findall(r"\(constraint\) ([\w.-]+)", error.args[0])}
             if not preferred:
@@ -178,16 +316,18 @@ def _fetch(
             preferred = {name: its for name, its in preferred.items() if has_culprit and name not in blamed}
 
 
-def _run_pip(arguments: list[str], versions: Mapping[str, str], into: Path, unbuilt: Collection[str]) -> None:
+def _run_pip(arguments: list[str], versions: Mapping[str, str], into: Path, pip: _Pip) -> None:
+    unbuilt, tag, built = pip
     constraints = into / "constraints.txt"
     constraints.write_text("".join(f"{name}=={version}\n" for name, version in versions.items()))
-    if platform := os.environ.get(PLATFORM_VAR):
-        action = ["download", "--only-binary=:all:", f"--dest={into}", *(f"--platform={p}" for p in _tags(platform))]
+    if tag:
+        action = ["download", "--only-binary=:all:", f"--dest={into}", *(f"--platform={p}" for p in _tags(tag))]
+        action += [f"--find-links={built}"] if built else []
     else:
         action = ["wheel", "--prefer-binary", f"--wheel-dir={into}"]
         action += [f"--only-binary={','.join(sorted(unbuilt))}"] if unbuilt else []
     done = subprocess.run(
-        [*_pip(), *action, "--disable-pip-version-check", "--no-input", "-c", str(constraints), *arguments],
+        [*_pip(tag), *action, "--disable-pip-version-check", "--no-input", "-c", str(constraints), *arguments],
         # A wheel that is built here has the same bytes each time.
         env={"SOURCE_DATE_EPOCH": "315532800", **os.environ, "PIP_QUIET": "0"},
         stdin=subprocess.DEVNULL,
@@ -203,12 +343,17 @@ def _run_pip(arguments: list[str], versions: Mapping[str, str], into: Path, unbu
         if missing:
             hint = f"pip has not installed {min(missing)} here, so only a wheel of it is taken; "
             hint += _NAMESAKE_HINT.format(min(missing))
-        raise PinningError(f"pip cannot fetch the packages:\n{said}", hint)
+        place = f" for {tag}" if tag else ""
+        raise PinningError(f"pip cannot fetch the packages{place}:\n{said}", hint)
     # For another platform, pip takes a project or its archive and makes no wheel of it.
     fetched = map(_normal, done.stdout.partition("Successfully downloaded")[2].partition("\n")[0].split())
-    if archives := sorted({*fetched} - {_release_of(path.name)[0] for path in into.glob("*.whl")}):
-        hint = "build one, as in: pip wheel --no-deps ./project, and name that"
-        raise PinningError(f"with {PLATFORM_VAR}, a wheel is needed of: {', '.join(archives)}", hint)
+    archives = {*fetched} - {_release_of(path.name)[0] for path in into.glob("*.whl")}
+    pure = {_release_of(path.name)[0]: path for path in built.glob("*.whl")} if built else {}
+    if lacking := sorted(archives - pure.keys()):
+        hint = "build one on that platform, as in: pip wheel --no-deps ./project, and name that"
+        raise PinningError(f"for {tag}, a wheel is needed of: {', '.join(lacking)}", hint)
+    for name in archives:
+        shutil.copy(pure[name], into)
 
 
 def _guarded_packages(lines: list[str]) -> dict[str, importlib.metadata.Distribution]:
@@ -242,7 +387,7 @@ def _names_with_place(line: str) -> list[str]:
     names = [re.sub(r"-\d.*|(\.git)?([@#].*)?$", "", os.path.basename(os.path.abspath(place)))]
     for settings in ("pyproject.toml", "setup.cfg", "setup.py"):
         with suppress(OSError, ValueError):
-            names += re.findall(r"""\bname\s*=\s*["']?([\w.-]+)""", Path(place, settings).read_text())[:1]
+            names += re.findall(r"""\bname\s*=\s*["']?([\w.-]+)""", Path(place, settings).read_text("utf-8"))[:1]
     return [_normal(name) for name in names]
 
 
@@ -259,7 +404,8 @@ def _refuse_namesake(wheel: Path, own: importlib.metadata.Distribution) -> None:
     else:
         with tempfile.TemporaryDirectory(dir=wheel.parent) as folder:
             try:
-                _run_pip(["--no-deps", f"{name}=={own_version}"], {}, Path(folder), _unbuilt_packages({name: own}))
+                pip = _Pip(_unbuilt_packages({name: own}), os.environ.get(PLATFORM_VAR))
+                _run_pip(["--no-deps", f"{name}=={own_version}"], {}, Path(folder), pip)
                 why = _difference(next(Path(folder).glob("*.whl")), own)
             except PinningError:
                 why = f"pip finds {version}, but no {own_version}"
@@ -280,7 +426,8 @@ def _difference(wheel: Path, own: importlib.metadata.Distribution) -> str | None
             if noted.rstrip("=") in (base64.urlsafe_b64encode(digest).decode().rstrip("="), digest.hex()):
                 return True
         with suppress(OSError):
-            return Path(str(own.locate_file(file))).read_bytes() == content
+            # Wheels for Windows often have other line endings.
+            return Path(str(own.locate_file(file))).read_bytes().splitlines() == content.splitlines()
         return False
 
     with zipfile.ZipFile(wheel) as archive:
@@ -310,22 +457,35 @@ def _fingerprint(name: str) -> str | None:
         return None
 
 
-def _pip() -> list[str]:
+def _pip(tag: str | None) -> list[str]:
     """An environment that uv has made has no pip, but its Python brings one."""
+    adapted = [sys.executable, "-c", _PIP_WITH_MARKERS]
+    markers = json.dumps(_markers_of(tag or ""))
     if importlib.util.find_spec("pip"):
-        return [sys.executable, "-m", "pip"]
+        return [*adapted, "", markers] if tag else [sys.executable, "-m", "pip"]
     for folder in (Path(sysconfig.get_path("stdlib"), "ensurepip/_bundled"), Path("/usr/share/python-wheels")):
         for wheel in folder.glob("pip-*.whl"):
-            return [sys.executable, str(wheel / "pip")]
+            return [*adapted, str(wheel), markers] if tag else [sys.executable, str(wheel / "pip")]
     raise PinningError(f"{sys.executable} has no pip, which fetches packages", "install pip there")
 
 
-def _tags(platform: str) -> list[str]:
-    """A platform, and the older ones whose wheels run on it."""
-    found = re.fullmatch(r"manylinux_2_(\d{1,2})_(\w+)", platform)
+def _markers_of(tag: str) -> dict[str, str]:
+    """Returns the environment markers (PEP 508) that follow from a platform tag."""
+    found = re.fullmatch(r"(?:many|musl)?(linux|macosx)[\d_]*_(\w+)", tag)
     if not found:
-        return [platform]
-    return [*(f"manylinux_2_{minor}_{found[2]}" for minor in range(int(found[1]), 4, -1)), f"manylinux2014_{found[2]}"]
+        return {}
+    system = "Linux" if found[1] == "linux" else "Darwin"
+    return {"os_name": "posix", "sys_platform": system.lower(), "platform_system": system, "platform_machine": found[2]}
+
+
+def _tags(tag: str) -> list[str]:
+    """A platform, and the older ones whose wheels run on it."""
+    found = re.fullmatch(r"manylinux_2_(\d{1,2})_(\w+)", tag)
+    if not found:
+        return [tag]
+    minors = range(int(found[1]), 4, -1)
+    names = [*(f"manylinux_2_{minor}" for minor in minors), *filter(None, map(_LEGACY_TAGS.get, minors))]
+    return [f"{name}_{found[2]}" for name in names]
 
 
 def _lines_of(file: Path, including: tuple[Path, ...] = ()) -> list[str]:
@@ -390,9 +550,13 @@ def _remove_unused(cache: Path) -> None:
 
 
 def main() -> None:
-    """Prints what :func:`pin` returns or its error, as JSON. Arguments: ``lasting`` or ``temporary``, and packages."""
+    """Prints what :func:`pin` returns or its error, as JSON.
+
+    The arguments are ``lasting`` or ``temporary``, a file with the answer of ``GET /v1/platforms``, and the packages.
+    """
+    peers = list(json.loads(Path(sys.argv[2]).read_bytes()).values())
     try:
-        cache, files = pin([item for argument in sys.argv[2:] for item in split(argument)])
+        cache, files = pin([item for argument in sys.argv[3:] for item in split(argument)], peers=peers)
         if sys.argv[1] == "lasting":
             cache = keep_lasting(cache, files)
         print(json.dumps({"Ok": {"cache": str(cache), "files": files}}))

@@ -10,7 +10,7 @@ use shoal_cli::target::Target;
 use shoal_cli::transfer::{self, Source, Upload};
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::PutCondition;
-use shoal_types::{BucketName, Error, Format, ObjectName};
+use shoal_types::{BucketName, Error, ErrorCode, Format, ObjectName};
 use tokio::process::Command;
 
 /// A link to `python/src/shoal/_pinning.py`.
@@ -87,7 +87,7 @@ pub(super) async fn store_packages(
             return Err(Failure::request(format!("'{name}' is pinned already"), "name its packages instead"));
         }
         [name] if is_lock(name) => return Ok(Some(name.clone())),
-        _ => pin(packages, is_lasting && mesh.is_none()).await?,
+        _ => pin(packages, is_lasting && mesh.is_none(), peer_platforms(mesh).await?).await?,
     };
     let lock = files.last().ok_or_else(|| Error::bug("packages without a lock file"))?;
     let Some(mesh) = mesh else { return Ok(Some(cache.join(lock).display().to_string())) };
@@ -116,17 +116,29 @@ fn is_lock(name: &str) -> bool {
     parts.is_some_and(|(_, hash)| hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-async fn pin(packages: &[String], is_lasting: bool) -> Result<PinnedFiles, Failure> {
+/// Returns the peers' platforms as JSON for the script. Releases before 0.6.0 report none.
+async fn peer_platforms(mesh: Option<&Failover>) -> Result<String, ClientError> {
+    let none = "{}".to_owned();
+    let Some(mesh) = mesh else { return Ok(none) };
+    match mesh.ask(async |client| client.program_platforms().await).await {
+        Err(ClientError::Shoal(error)) if error.is(ErrorCode::UnknownRoute) => Ok(none),
+        platforms => Ok(platforms?.to_string()),
+    }
+}
+
+async fn pin(packages: &[String], is_lasting: bool, platforms: String) -> Result<PinnedFiles, Failure> {
     let failed = |why: String| {
         Failure::request(format!("python3 cannot pin the packages: {why}"), "this needs Python 3.9 or later, with pip")
     };
     let run = async {
-        // Python imports from the folder of its script, so that holds nothing else.
+        // Python imports from the folder of its script, so that holds no other module.
         let dir = tempfile::Builder::new().prefix("shoal-pinning-").tempdir()?;
         let script = dir.path().join("pinning.py");
         std::fs::write(&script, PINNING)?;
+        let platforms_file = dir.path().join("platforms.json");
+        std::fs::write(&platforms_file, &platforms)?;
         let mut python = Command::new("python3");
-        python.arg(script).arg(if is_lasting { "lasting" } else { "temporary" });
+        python.arg(script).arg(if is_lasting { "lasting" } else { "temporary" }).arg(platforms_file);
         python.args(packages).stdin(Stdio::null()).stdout(Stdio::piped());
         python.kill_on_drop(true).spawn()?.wait_with_output().await
     };

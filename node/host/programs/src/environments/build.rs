@@ -38,7 +38,7 @@ async fn install(cache: &EnvironmentCache, name: &LockName, io: &Arc<dyn TaskIo>
     let lock = LockFile::parse(name, &tokio::fs::read(&lock_path).await.map_err(disk_error)?)?;
     // A peer without the right Python fetches no wheels.
     let installer = Installer::find(&lock, &dir, &scratch).await?;
-    for wheel in &lock.wheels {
+    for wheel in lock.wheels.iter().filter(|wheel| wheel.is_for_this_platform()) {
         fetch(io, &name.name_of(wheel), wheel.bytes, &scratch.join(&wheel.file)).await?;
     }
     installer.install(name).await?;

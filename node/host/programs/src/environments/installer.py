@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import NoReturn
 
 ENVIRONMENT = Path(os.environ["ENVIRONMENT"])
+PLATFORM = os.environ["PLATFORM"]
 SCRATCH = Path("scratch")
 
 
@@ -40,7 +41,10 @@ def end_with_peer() -> None:
 
 
 def install(folder: str) -> None:
-    wheels = json.loads(Path("lock.json").read_bytes())["wheels"]
+    listed = json.loads(Path("lock.json").read_bytes())["wheels"]
+    wheels = [wheel for wheel in listed if PLATFORM in wheel.get("platforms", [PLATFORM])]
+    if listed and not wheels:
+        fail(f"they were not pinned for {PLATFORM}", "send the packages again while this peer is in the mesh")
     for wheel in wheels:
         if hash_of(SCRATCH / wheel["file"]) != wheel["sha256"]:
             name = f"{folder}/{wheel['sha256']}/{wheel['file']}"

@@ -7,7 +7,7 @@ use std::time::Duration;
 use shoal_types::{Error, Result};
 use tokio::process::Command;
 
-use super::lock_file::{LockFile, LockName};
+use super::lock_file::{LockFile, LockName, this_platform};
 use crate::process::Tail;
 
 const SCRIPT: &str = include_str!("installer.py");
@@ -62,6 +62,7 @@ impl Installer {
             .env("HOME", &self.scratch)
             .env("TMPDIR", &self.scratch)
             .env("ENVIRONMENT", &self.dir)
+            .env("PLATFORM", this_platform())
             .envs(std::env::var_os("LD_LIBRARY_PATH").map(|path| ("LD_LIBRARY_PATH", path)))
             .process_group(0)
             .stdin(Stdio::piped())

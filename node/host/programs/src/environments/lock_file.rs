@@ -1,5 +1,6 @@
 //! A lock file: the version of Python, and the wheels of one environment.
 
+use std::env::consts::{ARCH, OS};
 use std::fmt;
 
 use data_encoding::HEXLOWER;
@@ -32,6 +33,8 @@ pub(super) struct Wheel {
     pub(super) file: String,
     sha256: String,
     pub(super) bytes: u64,
+    /// The platforms that install the wheel, such as `linux-aarch64`. By default, all do.
+    platforms: Option<Vec<String>>,
 }
 
 impl LockName {
@@ -82,11 +85,20 @@ impl LockFile {
 }
 
 impl Wheel {
+    pub(super) fn is_for_this_platform(&self) -> bool {
+        self.platforms.as_ref().is_none_or(|platforms| platforms.contains(&this_platform()))
+    }
+
     fn is_plain(&self) -> bool {
         is_hash(&self.sha256)
             && self.file.ends_with(".whl")
             && self.file.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-+!".contains(&byte))
     }
+}
+
+/// Returns the name that lock files use for this peer's platform.
+pub(super) fn this_platform() -> String {
+    format!("{OS}-{ARCH}")
 }
 
 pub(super) fn is_hash(text: &str) -> bool {
