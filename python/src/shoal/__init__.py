@@ -20,7 +20,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping
-from concurrent.futures import as_completed
 from typing import Any
 
 from ._actors.handle import Actor, ActorDied
@@ -36,6 +35,7 @@ from ._named_actors.context import ActorContext, this_actor
 from ._named_actors.handle import NamedActor
 from ._params import Params
 from ._streams import Appended, Stream, Tail
+from ._waiting import as_completed
 
 __all__ = [
     "Actor",

@@ -19,6 +19,7 @@ from ._http import CONNECT_SECONDS_MAX, Gateway, PeerLost
 from ._login import CERTIFICATE_BYTES_MAX, Login, checked_key, stored_login, trusting_issuers, trusting_mesh
 from ._mesh import Mesh
 from ._packages import Packages
+from ._windows import NO_COMMAND_HINT, ON_WINDOWS
 
 
 def connect(
@@ -69,6 +70,8 @@ def connect(
                 "let the function refer to the program's mesh; or name a peer: connect(ADDRESS, key=…)",
             )
         remark = "it is deleted with all that is stored there" if _is_run_by_peer() else "start one with: shoal up -d"
+        if ON_WINDOWS:
+            remark = f"on Windows, queries and functions need a mesh, so {NO_COMMAND_HINT}"
         print(f"no peer runs here: tables are the files of {os.getcwd()}; {remark}", file=sys.stderr)
         folder, home = Folder(python, memory, threads, packages=packages), _home()
         if home and (home / "identity").exists():
@@ -135,7 +138,7 @@ def _local_login(address: str) -> Login:
     """The login for one peer, with the others that its directory or `shoal dev` lists."""
     home = _home()
     with suppress(OSError, ValueError, LookupError, TypeError):
-        listed = json.loads((home / "neighbours.json").read_text()) if home else {}
+        listed = json.loads((home / "neighbours.json").read_bytes()) if home else {}
         if address in listed["gateways"]:
             return Login((address,), standbys=tuple(listed["gateways"]), mesh=listed["mesh"])
     of_dev = tuple(os.environ.get("SHOAL_DEV_PEERS", "").split(","))
@@ -182,7 +185,7 @@ def _running() -> str | None:
     if home is None:
         return None
     try:
-        gateway = str(json.loads((home / "peer.json").read_text())["gateway"])
+        gateway = str(json.loads((home / "peer.json").read_bytes())["gateway"])
         host, _, port = gateway.rpartition(":")
         socket.create_connection((host.strip("[]"), int(port)), CONNECT_SECONDS_MAX).close()
     except (OSError, ValueError, LookupError, TypeError):

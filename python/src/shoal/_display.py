@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import shutil
+import sys
 import unicodedata
 from collections.abc import Sequence
 from typing import Any
@@ -55,7 +56,18 @@ def draw_text(names: Sequence[str], rows: Sequence[Sequence[str]], right: Sequen
         left_out = ", ".join(cells[0][shown:])
         footer += f"; the terminal has no room for the columns {left_out}"
     lines = [line("┌", "┬", "┐"), row_text(cells[0]), line("├", "┼", "┤"), *body, line("└", "┴", "┘"), footer]
-    return "\n".join(lines)
+    return _printable("\n".join(lines))
+
+
+def _printable(table: str) -> str:
+    """Falls back to ASCII lines if standard output lacks box drawing, as a redirected one does on Windows."""
+    encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
+    try:
+        table.encode(encoding)
+    except UnicodeEncodeError:
+        plain = table.translate(str.maketrans("─│┌┬┐├┼┤└┴┘", "-|+++++++++"))
+        return plain.encode(encoding, "backslashreplace").decode(encoding)
+    return table
 
 
 def draw_html(names: Sequence[str], rows: Sequence[Sequence[str]], right: Sequence[bool], footer: str) -> str:

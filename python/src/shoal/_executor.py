@@ -8,6 +8,7 @@ from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Callable, TypeVar
 
 from ._dask import shuffle_by_tasks
+from ._waiting import wait_for_all
 
 if TYPE_CHECKING:
     from ._session import Session
@@ -46,4 +47,4 @@ class Executor(concurrent.futures.Executor):
                 if not future.running():
                     future.cancel()
         if wait:
-            concurrent.futures.wait(pending)
+            wait_for_all(pending)

@@ -64,10 +64,11 @@ class Folder(Session):
 
     def ls(self, prefix: str = "") -> Listing[Object]:
         """The files whose paths begin so, at any depth; hidden ones are left out."""
+        prefix = prefix.replace(os.sep, "/")
         found: list[str] = []
         for folder, folders, files in os.walk(os.path.dirname(prefix) or "."):
             folders[:] = [name for name in folders if not name.startswith(".")]
-            paths = [os.path.join(folder, name) for name in files if not name.startswith(".")]
+            paths = [os.path.join(folder, name).replace(os.sep, "/") for name in files if not name.startswith(".")]
             found += [path[2:] if path.startswith("./") and not prefix.startswith("./") else path for path in paths]
         return Listing(_file(name) for name in sorted(found) if name.startswith(prefix))
 

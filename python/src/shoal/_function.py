@@ -15,6 +15,8 @@ from ._error import Error
 from ._own_modules import is_installed, own_imports
 from ._packed import Packed
 from ._packing import pack_value
+from ._windows import ON_WINDOWS
+from ._windows.path_strings import warn_of_path_strings
 from ._worker.log_levels import LogLevels, log_levels
 from ._worker.outcomes import ATOMS
 from ._worker.scope import future_value
@@ -88,6 +90,8 @@ def pack_arguments(function: Function, args: Sequence[Any], kwargs: Mapping[str,
         packed = pack_small((tuple(places.get(id(its), its) for its in args), named), tuple(futures.values()))
     else:
         packed = None
+    if ON_WINDOWS and packed:
+        warn_of_path_strings((args, kwargs), f"an argument of '{function.name}'")
     return packed or pack_value((args, kwargs), f"an argument of '{function.name}'", recent_arguments)
 
 

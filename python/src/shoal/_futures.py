@@ -16,6 +16,7 @@ from ._error import Error
 from ._function import Function, pack_small, recent_arguments
 from ._packed import Packed, bytes_of
 from ._packing import pack_value, packing_for, submitting
+from ._waiting import InterruptibleFuture
 from ._worker.outcomes import ATOMS, load
 
 if TYPE_CHECKING:
@@ -31,7 +32,7 @@ _telling = threading.local()
 _NOTHING = Packed(b"")
 
 
-class Call(Future[Any]):
+class Call(InterruptibleFuture):
     """A call of a function on a peer. It can be cancelled until its result is here."""
 
     #: In the result of a call that has made it, it is replaced by its own result.

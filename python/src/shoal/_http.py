@@ -9,8 +9,10 @@ import ipaddress
 import json
 import socket
 import ssl
+import sys
 import time
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import IO, Any, Callable, Union, cast
 from urllib.parse import quote, urlencode, urlsplit
 
@@ -131,7 +133,7 @@ class Gateway:
             broken: OSError | None = None
             try:
                 connection.request(method, url, body, {**self._headers, **(headers or {})})
-            except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError) as error:
+            except (BrokenPipeError, ConnectionAbortedError, ConnectionResetError, ssl.SSLEOFError) as error:
                 broken = error
             try:
                 response = connection.getresponse()
@@ -285,6 +287,8 @@ class _Connection(http.client.HTTPConnection):
             if self._trust:
                 _keep_alive(plain)
                 plain = self._trust.wrap_socket(plain, server_hostname=host)
+        elif sys.platform == "win32":
+            raise OSError("Python on Windows has no Unix sockets")
         else:
             plain = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             try:
@@ -299,10 +303,10 @@ class _Connection(http.client.HTTPConnection):
 def _keep_alive(plain: socket.socket) -> None:
     """A machine that dies closes no connection, so a request would wait for ever."""
     plain.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    # Each system has some of them.
+    # Each system has some of them. Windows may reject one that Python knows.
     seconds = ("TCP_KEEPIDLE", "TCP_KEEPALIVE", "TCP_KEEPINTVL")
     for option, value in {**dict.fromkeys(seconds, KEEPALIVE_SECONDS), "TCP_KEEPCNT": 3}.items():
-        if hasattr(socket, option):
+        with suppress(AttributeError, OSError):
             plain.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
 
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
-import select
 import socket
 import time
 import weakref
 from collections import deque
 from contextlib import suppress
+
+from ._waiting import ready_sockets
 
 #: A connection serves again for so many seconds. A peer keeps it open for longer.
 IDLE_SECONDS_MAX = 2.0
@@ -37,9 +38,7 @@ class IdleSockets:
 
 def _has_ended(plain: socket.socket) -> bool:
     """Nothing but its end comes on an idle connection."""
-    poll = select.poll()
-    poll.register(plain, select.POLLIN)
-    return bool(poll.poll(0))
+    return bool(ready_sockets([plain], 0))
 
 
 def _close(sockets: deque[tuple[socket.socket, int, float]]) -> None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ._error import Error
+from ._windows import ON_WINDOWS
 
 #: The longest certificate that is read, in bytes.
 CERTIFICATE_BYTES_MAX = 16 << 10
@@ -55,7 +56,7 @@ def stored_login() -> Login | None:
     if path is None or not os.path.exists(path):
         return None
     try:
-        stored = json.loads(path.read_text())
+        stored = json.loads(path.read_bytes())
         first, *others = map(str, stored["peers"])
         trust = stored["trust"]
         if trust == "system":
@@ -64,7 +65,7 @@ def stored_login() -> Login | None:
             context = trusting_mesh(trust["mesh"]) if "mesh" in trust else trusting_issuers(trust["issuer"])
         return Login((first, *others), stored["key"], context)
     except (OSError, ValueError, LookupError, TypeError):
-        raise Error(f"'{path}' holds no login", "remove it: shoal logout") from None
+        raise Error(f"'{path}' holds no login", "remove it" if ON_WINDOWS else "remove it: shoal logout") from None
 
 
 def _file() -> Path | None:
@@ -73,4 +74,6 @@ def _file() -> Path | None:
         return Path(named)
     if config and os.path.isabs(config):
         return Path(config) / "shoal/login.json"
+    if ON_WINDOWS:
+        home = home or os.environ.get("USERPROFILE")
     return Path(home) / ".config/shoal/login.json" if home else None

@@ -36,6 +36,7 @@ from ._submission import Duration, JobOptions
 from ._tables import Mode, Target, choose_target, table_name
 from ._terms import Terms
 from ._verification import is_finding
+from ._windows.path_strings import check_mesh_name
 from ._worker.batches import ERROR_COLUMN
 from ._worker.control import FAILED_ROWS
 from ._worker.tables import Columns
@@ -111,6 +112,7 @@ class Mapped(Answer):
 
         With ``table``, the rows go through this program into a Delta table; see :meth:`Answer.save`.
         """
+        check_mesh_name(folder)
         target = choose_target(folder, table, mode, partition_by)
         if isinstance(target, Target):
             if overwrite:

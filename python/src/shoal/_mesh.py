@@ -29,6 +29,7 @@ from ._python import Python
 from ._session import Session
 from ._state import ConnectionState
 from ._streams import Appended, Stream, Tail, append, stream_of
+from ._windows.path_strings import check_mesh_name, local_file_name
 
 if TYPE_CHECKING:
     from ._named_actors.mailbox import PostOffice
@@ -84,7 +85,7 @@ class Mesh(Session):
                 return whole.read()
         target = os.fspath(path)
         if os.path.isdir(target):
-            target = os.path.join(target, os.path.basename(name))
+            target = os.path.join(target, local_file_name(name))
         partial = f"{target}.{uuid.uuid4().hex[:8]}.part"
         try:
             with open(partial, "xb") as file:
@@ -207,6 +208,7 @@ class Mesh(Session):
         return bool(page["objects"])
 
     def _put(self, source: Any, name: str, guard: str) -> Object:
+        check_mesh_name(name)
         if not isinstance(source, (str, os.PathLike)):
             write, table = writer_of(name), to_arrow(source)
             with tempfile.TemporaryDirectory(prefix="shoal-") as folder:
@@ -239,6 +241,15 @@ class Mesh(Session):
 
         self._with_failover(put)
         return name
+
+    def _peer_platforms(self) -> Sequence[Mapping[str, Any]]:
+        try:
+            return list(self._json("GET", "platforms").values())
+        except Error as error:
+            # Releases before 0.6.0 report none.
+            if error.code != "unknown_route":
+                raise
+            return ()
 
     def _store_packages(self, cache: Path, files: Sequence[str], bucket: str | None) -> str:
         def is_stored(name: str) -> bool:

@@ -112,6 +112,9 @@ def _installed_roots() -> tuple[str, ...]:
     paths = sysconfig.get_paths()
     installed = [paths[name] for name in ("stdlib", "platstdlib", "purelib", "platlib")]
     installed += [*site.getsitepackages(), site.getusersitepackages(), os.path.dirname(__file__), *_worker.__path__]
+    if sys.prefix != sys.base_prefix:
+        # On Windows, `site` also lists the virtual environment's own folder, which may hold the program.
+        installed = [path for path in installed if path != sys.prefix]
     return tuple(os.path.join(os.path.realpath(path), "") for path in installed)
 
 
@@ -137,7 +140,7 @@ def _source_of(name: str) -> Source | None:
     if not spec.origin.endswith(".py"):
         return None
     with open(spec.origin, "rb") as file:
-        return spec.origin, file.read(), is_package
+        return spec.origin.replace(os.sep, "/"), file.read(), is_package
 
 
 @functools.lru_cache(maxsize=256)

@@ -31,6 +31,9 @@ from ._named_actors.handle import NamedActor, parts_of
 from ._own_modules import is_installed, own_imports, own_modules, variables_of
 from ._packed import Packed
 from ._sources import Bundle, ModuleVersion, bundle_of
+from ._windows import ON_WINDOWS
+from ._windows.path_strings import warn_of_path_strings
+from ._windows.pickling import WindowsOnly, adapt_function, adapt_variables, reduce_for_peer
 from ._worker import nested, scope
 from ._worker.log_levels import LogLevels, WithLogLevels
 from ._worker.outcomes import name_class, reduce_exception, reduce_member
@@ -70,7 +73,8 @@ def _unlock() -> None:
 
 
 # Another thread may pack while the program forks.
-os.register_at_fork(after_in_child=_unlock)
+if sys.platform != "win32":
+    os.register_at_fork(after_in_child=_unlock)
 
 
 def pack_value(
@@ -86,6 +90,8 @@ def pack_value(
 
     So do the sources of their modules, unless ``imports`` is false. Modules go without the ``withheld`` variables.
     """
+    if ON_WINDOWS:
+        warn_of_path_strings(value, what)
     with _turn, _own_modules_by_value() as by_value:
         try:
             packed, packer = _pack(WithLogLevels(value, levels) if levels else value, recent, withheld=withheld)
@@ -263,6 +269,8 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         )
 
     def reducer_override(self, value: Any) -> Any:
+        if ON_WINDOWS and (reduced := reduce_for_peer(value)):
+            return reduced
         kind = type(value)
         if kind is types.FunctionType:
             return self._reduce_function(value)
@@ -292,7 +300,7 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
                 return reduce_installed_sentinel(value)
             self._named.append(value)
             return scope.sentinel, (id(value), kind)
-        if value is os.environ or value is os.environb:
+        if value is os.environ or value is getattr(os, "environb", os.environ):
             # However it was imported, it stands for the variables of the process that runs the function.
             return scope.module_variable, ("os", "environ" if value is os.environ else "environb")
         if issubclass(kind, (Mesh, Folder, NamedActor)):
@@ -312,17 +320,18 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         reduced = super().reducer_override(function)
         if reduced is NotImplemented:
             return reduced
-        make, args, state, _, _, fill = reduced
         self._codes.append(function.__code__)
         variables: dict[str, Any] = function.__globals__
         name, module = function.__qualname__, variables.get("__name__", "__main__")
         if is_installed(module):
             return reduced
+        make, args, state, _, _, fill = adapt_function(function, reduced) if ON_WINDOWS else reduced
         if module in sys.modules and vars(sys.modules[module]) is variables:
             self.module_names.add(module)
             attributes, slots = state
             state = attributes, {**slots, "__globals__": self._take_variables(module, slots["__globals__"])}
-            known = {key: variables[key] for key in ("__file__", "__package__") if key in variables}
+            known: dict[str, Any] = {key: variables[key] for key in ("__file__", "__package__") if key in variables}
+            known = adapt_variables(known, variables) if ON_WINDOWS else known
             listed_as = name if variables.get(name) is function else None
             make, args = scope.make_function, (make, (args[0], known, *args[2:]), module, listed_as)
         modules, sources = own_imports(function)
@@ -373,6 +382,8 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
                 reasons[name] = "it holds a secret, and the function was registered without allow_secrets=True"
             else:
                 variables[name] = value
+        if ON_WINDOWS:
+            variables = adapt_variables(variables, vars(module))
         return self._take_variables(module.__name__, variables), reasons
 
     def _take_variables(self, module: str, variables: dict[str, Any]) -> dict[str, Any]:
@@ -456,7 +467,7 @@ def _find_unsendable(modules: Sequence[types.ModuleType]) -> bool:
 
 def _refusal(value: Any, what: str, error: Exception) -> Error:
     hint = "make or open it inside the function, or refer to less: from module import name"
-    if isinstance(error, _Unsendable):
+    if isinstance(error, (_Unsendable, WindowsOnly)):
         hint = error.hint
     through = ""
     if isinstance(value, types.FunctionType):

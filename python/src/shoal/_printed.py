@@ -15,7 +15,7 @@ import pyarrow as pa
 
 from ._error import Error
 from ._http import Gateway
-from ._progress import Progress
+from ._progress import CLEAR_LINE, Progress
 from ._worker.control import PRINTED_LINE
 from ._worker.wire import IMPORT_WARNING
 
@@ -111,7 +111,7 @@ class Printed(Progress):
         if lines and sys.stderr is not None:
             # A standard error that is closed or full costs no result.
             with suppress(OSError, ValueError):
-                bar = "\r\x1b[K" if self._is_shown else ""
+                bar = CLEAR_LINE if self._is_shown else ""
                 sys.stderr.write(bar + "".join(f"{line}\n" for line in lines))
                 sys.stderr.flush()
 

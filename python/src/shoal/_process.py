@@ -14,6 +14,7 @@ from pathlib import Path
 
 from ._error import Error
 from ._http import Gateway
+from ._windows import NO_COMMAND_HINT, ON_WINDOWS
 
 #: Names the command to run, instead of the one that came with the package or is on ``PATH``.
 COMMAND_VAR = "SHOAL"
@@ -26,6 +27,8 @@ _current: Engine | None = None
 
 def command() -> str:
     """The path of the command."""
+    if ON_WINDOWS:
+        raise Error("this needs the command 'shoal', which does not run on Windows", NO_COMMAND_HINT)
     named = os.environ.get(COMMAND_VAR)
     if named:
         return named

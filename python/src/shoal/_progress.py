@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 #: A query shorter than this shows nothing of its way, in seconds.
 SHOWN_AFTER_SECONDS = 1.0
 _WIDTH = 30
+#: The classic console of Windows prints escape sequences instead of following them.
+CLEAR_LINE = f"\r{' ' * 79}\r" if sys.platform == "win32" else "\r\x1b[K"
 
 
 class Progress:
@@ -44,7 +46,7 @@ class Progress:
         if self._notebook is not None:
             self._notebook.update({"text/plain": "", "text/html": ""}, raw=True)
         elif self._is_shown:
-            sys.stderr.write("\r\x1b[K")
+            sys.stderr.write(CLEAR_LINE)
             sys.stderr.flush()
 
     def begin(self, gateway: Gateway, job: str) -> None:
@@ -71,7 +73,7 @@ class Progress:
         elif sys.stderr is not None and sys.stderr.isatty():
             full = _WIDTH * self._done // max(self._tasks, 1)
             bar = "━" * full + "╺" * (_WIDTH - full)
-            sys.stderr.write(f"\r{bar} {self._text(seconds)}\x1b[K")
+            sys.stderr.write(f"{CLEAR_LINE}{bar} {self._text(seconds)}")
             sys.stderr.flush()
             self._is_shown = True
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import linecache
-import pickle
 import re
 import signal
 import zlib
@@ -13,7 +12,12 @@ from typing import Any
 
 from ._error import Error
 from ._function import Function
+from ._windows import ON_WINDOWS
 from ._worker.control import PRINTED_LINE, Outcome
+from ._worker.outcomes import loads
+
+#: The number of the signal on the peers. Windows lacks it, and numbers other signals differently.
+_SIGKILL = 9
 
 #: What the worker prints last, where a function that takes tables raised: the exception, packed.
 _RAISED = re.compile(r"^raised: ([\w+/=]+)$", re.MULTILINE)
@@ -79,7 +83,7 @@ def exception_of(error: Error, function: Function) -> BaseException | None:
     if found is None:
         return None
     try:
-        raised = pickle.loads(zlib.decompress(base64.b64decode(found[1])))
+        raised = loads(zlib.decompress(base64.b64decode(found[1])))
     except Exception:  # noqa: BLE001, a pickle can raise anything
         # Its class is not known here.
         text = error.message[: found.start()]
@@ -94,8 +98,9 @@ def error_of_outcome(kind: Outcome, told: Any, function: Function) -> BaseExcept
     if kind == Outcome.DIED:
         if told >= 0:
             return Error(f"the process of '{function.name}' ended with exit code {told}")
-        hint = "the machine may have run out of memory" if -told == signal.SIGKILL else ""
-        return Error(f"the process of '{function.name}' was ended by signal {-told} ({signal.strsignal(-told)})", hint)
+        hint = "the machine may have run out of memory" if -told == _SIGKILL else ""
+        description = "" if ON_WINDOWS else f" ({signal.strsignal(-told)})"
+        return Error(f"the process of '{function.name}' was ended by signal {-told}{description}", hint)
     raised, text, *causes = told
     if raised is None:
         raised = Error("the function raised " + text.strip().rpartition("\n")[2])
@@ -103,7 +108,7 @@ def error_of_outcome(kind: Outcome, told: Any, function: Function) -> BaseExcept
     # A cause whose class is not known here ends the chain. The traceback still shows it.
     with suppress(Exception):
         for cause in causes:
-            last.__cause__ = pickle.loads(cause)
+            last.__cause__ = loads(cause)
             last = last.__cause__
     with_traceback(last, text, function)
     error: BaseException = raised

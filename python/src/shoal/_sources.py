@@ -73,7 +73,7 @@ class ModuleVersion:
             tree = ast.parse(text)
             code = compile(tree, spec.origin, "exec", dont_inherit=True)
             if not _is_newer_than_bytecode(spec.origin, spec.cached) and _has_functions_of(code, module):
-                self.source = spec.origin, text, hasattr(module, "__path__")
+                self.source = spec.origin.replace(os.sep, "/"), text, hasattr(module, "__path__")
                 self.imports = imports_of_code(code, module.__package__)
                 self.statements, self.handed_out = statements_of(tree), handed_out_names(tree)
                 return

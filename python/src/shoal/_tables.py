@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Callable, Literal, get_args
 from ._error import Error
 from ._files import existing_file
 from ._frames import to_arrow
+from ._windows.path_strings import check_mesh_name
 
 if TYPE_CHECKING:
     from ._answer import Answer
@@ -82,8 +83,9 @@ def choose_target(
 
 def table_name(table: str | os.PathLike[str]) -> str:
     """``schema.table`` as quoted names; a path, which has a slash, as a text."""
+    check_mesh_name(table)
     if isinstance(table, os.PathLike) or "/" in table:
-        return _text(os.fspath(table))
+        return _text(os.fspath(table).replace(os.sep, "/"))
     # A plain word means what it means in a query, which takes no notice of capitals.
     parts = [part.lower() if part.isascii() and part.isidentifier() else part for part in table.split(".")]
     return ".".join(map(_identifier, parts))

@@ -11,8 +11,7 @@ from .._function import Function
 from .._futures import Call
 from .._packed import Packed, bytes_of
 from .._raised import error_of_outcome
-from .._worker.actor_process import CALL, MESSAGE_HEAD
-from .._worker.control import Outcome
+from .._worker.control import CALL, MESSAGE_HEAD, Outcome
 from .._worker.outcomes import load
 from .unread_errors import UnreadError
 

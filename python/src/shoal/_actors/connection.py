@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import select
 import shlex
 import socket
 import ssl
@@ -20,7 +19,8 @@ from .._liveness import Silence
 from .._python import Python
 from .._run import _MODULE, _worker_files
 from .._terms import Terms
-from .._worker.actor_process import HEARTBEAT, MESSAGE_HEAD
+from .._waiting import ready_sockets
+from .._worker.control import HEARTBEAT, MESSAGE_HEAD
 from .frames import ChunkDecoder, FrameDecoder
 
 #: A peer cuts a request whose body stalls, so something is sent after so many seconds.
@@ -110,10 +110,7 @@ class Connection:
         began = time.monotonic()
         if began - self._sent_at > HEARTBEAT_SECONDS and self.has_room():
             self.send([MESSAGE_HEAD.pack(HEARTBEAT, 0)])
-        watched = select.poll()
-        watched.register(wakeup, select.POLLIN)
-        watched.register(self._socket, select.POLLIN | (select.POLLOUT if self._unsent else 0))
-        ready = dict(watched.poll(TICK_SECONDS * 1000))
+        ready = ready_sockets([wakeup, self._socket], TICK_SECONDS, self._socket if self._unsent else None)
         if wakeup.fileno() in ready:
             wakeup.recv(4096)
         if self._socket.fileno() in ready:

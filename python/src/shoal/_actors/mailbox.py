@@ -18,8 +18,8 @@ from .._futures import await_inputs
 from .._http import PIECE_BYTES, TICK_SECONDS
 from .._packed import Packed
 from .._raised import error_of_outcome, explained
-from .._worker.actor_process import PRINTED
-from .._worker.control import Outcome
+from .._waiting import STEP_SECONDS
+from .._worker.control import PRINTED, Outcome
 from .calls import ActorCall
 from .connection import Connection
 from .handle import ActorDied
@@ -93,8 +93,8 @@ class Mailbox:
         self._wake()
 
     def join(self) -> None:
-        if threading.current_thread() is not self._thread:
-            self._thread.join()
+        while threading.current_thread() is not self._thread and self._thread.is_alive():
+            self._thread.join(STEP_SECONDS)
 
     def _is_full(self) -> bool:
         return self._posted_bytes - self._ended_bytes > OPEN_BYTES_MAX

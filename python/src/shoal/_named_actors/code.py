@@ -20,6 +20,8 @@ from .._error import Error
 from .._packed import bytes_of
 from .._packing import _find_unsendable, _own_modules_by_value, _Packer, own_modules_by_value
 from .._sources import Bundle, bundle_of
+from .._windows import ON_WINDOWS
+from .._windows.path_strings import warn_of_path_strings
 from .._worker import scope
 from .handle import NamedActor
 from .pickling import Key, dump, reduce_class
@@ -97,6 +99,8 @@ def pack_class(cls: type, threads: int) -> Code:
 
 def pack(value: Any, what: str) -> bytes:
     """Waits for the futures in a value, and raises the exception of one that has failed."""
+    if ON_WINDOWS:
+        warn_of_path_strings(value, what)
     results: dict[Future[Any], Any] = {}
     missing: list[Future[Any]] = []
     while True:

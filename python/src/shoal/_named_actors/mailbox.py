@@ -20,7 +20,10 @@ from .._function import Function
 from .._http import Gateway
 from .._packed import Packed
 from .._raised import with_traceback
-from .._worker.outcomes import ATOMS
+from .._waiting import STEP_SECONDS, InterruptibleFuture
+from .._windows import ON_WINDOWS
+from .._windows.path_strings import warn_of_path_strings
+from .._worker.outcomes import ATOMS, loads
 from .code import pack
 from .handle import Address, loading_post
 from .parts import LENGTH, decode_parts, encode_parts
@@ -56,7 +59,7 @@ _TRANSIENT = {
 _serving = threading.local()
 
 
-class NamedCall(Future[Any]):
+class NamedCall(InterruptibleFuture):
     """A call of a named actor. It can be cancelled until it is sent."""
 
     _stands_for_result = True
@@ -110,11 +113,14 @@ class PostOffice:
         if len(message) > CALL_BYTES_MAX:
             what = f"the arguments have {len(message):,} bytes, and those of a named actor may have 16 MiB"
             raise Error(what, "store large values, and pass their names")
+        if ON_WINDOWS:
+            warn_of_path_strings((args, kwargs), f"an argument of '{method}'")
         call = NamedCall(address, method, message)
         if self._mesh._nesting:
             self._mesh._nesting.note(call)
         with self._changed:
-            self._changed.wait_for(lambda: self._waiting_bytes < WAITING_BYTES_MAX or _is_serving())
+            while self._waiting_bytes >= WAITING_BYTES_MAX and not _is_serving():
+                self._changed.wait(STEP_SECONDS)
             is_served = address.name in self._mailboxes or self._start_serving(address.name)
             self._mailboxes.setdefault(address.name, deque()).append(call)
             self._waiting_bytes += FUTURE_BYTES + len(message)
@@ -169,7 +175,7 @@ class PostOffice:
             show(printed.removesuffix("\n") + "\n")
         before = loading_post.set(self.post)
         try:
-            value = pickle.loads(pickled)
+            value = loads(pickled)
         except Exception as error:  # noqa: BLE001, a pickle can raise anything
             if trace is None:
                 what = f"'{title}' has run, and its result cannot be read here: {error}"

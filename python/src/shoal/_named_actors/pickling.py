@@ -10,6 +10,7 @@ import itertools
 import os
 import pickle
 import sys
+import types
 import weakref
 from collections.abc import MutableMapping
 from concurrent.futures import Future
@@ -19,6 +20,10 @@ import cloudpickle
 
 from .._classes import correct_class, reduce_installed_sentinel
 from .._worker.outcomes import ATOMS, reduce_exception
+
+# Only clients run on Windows, so an actor's process does not have these modules.
+if sys.platform == "win32":
+    from .._windows.pickling import adapt_function, reduce_for_peer
 
 #: The module and the qualified name of a class. The module of the script ``shop.py`` is ``__main__:shop``.
 Key = tuple[str, str]
@@ -104,6 +109,11 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         self._taken: dict[Key, type] = {}
 
     def reducer_override(self, value: Any) -> Any:
+        if sys.platform == "win32":
+            if reduced := reduce_for_peer(value):
+                return reduced
+            if isinstance(value, types.FunctionType):
+                return adapt_function(value, super().reducer_override(value))
         if isinstance(value, type):
             return self._reduce_class(value)
         if isinstance(value, BaseException):

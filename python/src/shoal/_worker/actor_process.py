@@ -10,19 +10,13 @@ import mmap
 import os
 import pickle
 import select
-import struct
 import tempfile
 import traceback
 from typing import Any, BinaryIO
 
 from .__main__ import THREADS_VARS, add_user_packages
-from .control import Outcome
+from .control import CALL, MESSAGE_HEAD, PRINTED, Outcome
 from .refusal import Refusal
-
-#: Before each message, in either direction: its kind and its length.
-MESSAGE_HEAD = struct.Struct("<BQ")
-#: Kinds of messages besides the outcomes.
-CALL, HEARTBEAT, PRINTED = b"chp"
 
 #: The most that a pipe holds.
 PIPE_BYTES_MAX = 1 << 20

@@ -23,6 +23,11 @@ PRINTED_LINE = re.compile(r"^\[([0-9a-f]{8}) (\d+)\] ?(.*)$", re.MULTILINE)
 #: After so many seconds, the calls that a task has left go back: they take longer than was thought.
 CALLS_SECONDS_MAX = 1.0
 
+#: Before each message of an actor, in either direction: its kind and its length.
+MESSAGE_HEAD = struct.Struct("<BQ")
+#: Kinds of messages besides the outcomes.
+CALL, HEARTBEAT, PRINTED = b"chp"
+
 #: Before each outcome: its kind, the seconds that the call took, and its length.
 OUTCOME_HEAD = struct.Struct("<BdQ")
 

@@ -8,6 +8,7 @@ import io
 import operator
 import os
 import pickle
+import sys
 import traceback
 import types
 import weakref
@@ -20,6 +21,14 @@ from typing import Any, Callable
 import cloudpickle
 
 from .wire import hook
+
+# `loads` reads what a peer has pickled. Only clients run on Windows, and they have the whole package.
+if sys.platform == "win32":
+    from .._windows import unpickling
+
+    loads = unpickling.loads
+else:
+    loads = pickle.loads
 
 #: The letters of a packed exception in a job's error. A peer repeats the last 8 KiB that a process wrote.
 RAISED_LETTERS_MAX = 6_000
@@ -144,7 +153,7 @@ def load_among(data: memoryview, buffers: Iterable[memoryview], sentinels: Mappi
 def _load(data: bytes | memoryview, buffers: Iterable[memoryview], sentinels: Callable[[], Mapping[int, Any]]) -> Any:
     before = _sentinels.set(sentinels)
     try:
-        return pickle.loads(data, buffers=buffers)
+        return loads(data, buffers=buffers)
     finally:
         _sentinels.reset(before)
 

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import codecs
-import fcntl
 import json
 import os
 import sys
-import termios
 import time
 from collections import deque
 from contextlib import suppress
@@ -70,6 +68,10 @@ class Prints:
 
 def _wait_for_log() -> None:
     """Waits until standard error is read: what the peer reads after the answer is in no job's log."""
+    # Clients import this module too, and Windows has neither of these.
+    import fcntl
+    import termios
+
     until = time.monotonic() + LOG_SECONDS_MAX
     with suppress(OSError):
         while any(fcntl.ioctl(2, termios.FIONREAD, bytes(4))) and time.monotonic() < until:

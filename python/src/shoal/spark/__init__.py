@@ -30,6 +30,10 @@ def install(remote: str | None = None) -> str:
     That is `remote`, or else `SPARK_REMOTE`, or else a new `shoal spark` over local files, which ends with this
     process. Call it before names such as `SparkContext` are imported from PySpark.
     """
+    if os.name == "nt":
+        raise RuntimeError(
+            "Classic Spark programs need Linux or WSL. On Windows, use SparkSession.builder.remote(URL)."
+        )
     remote = os.environ["SPARK_REMOTE"] = remote or os.environ.get("SPARK_REMOTE") or _serve()
     _load()
     return remote
