@@ -30,35 +30,32 @@ pub(crate) enum Excess {
 /// Waits until a program's processes have used more than they may; gives the error that says so.
 pub(crate) async fn exceeded(program: &Program, family: Family) -> Error {
     let limits = program.limits;
-    let end = Instant::now().checked_add(Duration::from_secs(limits.seconds));
+    let excess = wait_for_excess(family, limits.memory_bytes);
+    match tokio::time::timeout(Duration::from_secs(limits.seconds), excess).await {
+        Err(_) => Error::invalid(
+            format!("{} ran for longer than {} s and was ended", describe(program), limits.seconds),
+            "if it needs longer: --timeout SECONDS",
+        ),
+        Ok(Excess::Memory) => Error::invalid(
+            format!("{} used more than {} of memory and was ended", describe(program), size(limits.memory_bytes)),
+            "if it needs more: --memory SIZE",
+        ),
+        Ok(Excess::Processes) => Error::invalid(
+            format!("{} started more than {PROCESSES_MAX} processes and was ended", describe(program)),
+            "look for a loop that starts processes and does not wait for them",
+        ),
+    }
+}
+
+/// Measures a program's processes periodically, until they exceed a limit.
+pub(crate) async fn wait_for_excess(family: Family, memory_bytes: u64) -> Excess {
     let mut pause = LOOK_EVERY;
     loop {
-        let look = Instant::now() + pause;
-        tokio::time::sleep_until(end.map_or(look, |end| end.min(look))).await;
-        if end.is_some_and(|end| end <= Instant::now()) {
-            return Error::invalid(
-                format!("{} ran for longer than {} s and was ended", describe(program), limits.seconds),
-                "if it needs longer: --timeout SECONDS",
-            );
-        }
-        let (family, began) = (family.clone(), Instant::now());
-        match tokio::task::spawn_blocking(move || excess(&family, limits.memory_bytes)).await {
-            Ok(Some(Excess::Memory)) => {
-                return Error::invalid(
-                    format!(
-                        "{} used more than {} of memory and was ended",
-                        describe(program),
-                        size(limits.memory_bytes)
-                    ),
-                    "if it needs more: --memory SIZE",
-                );
-            }
-            Ok(Some(Excess::Processes)) => {
-                return Error::invalid(
-                    format!("{} started more than {PROCESSES_MAX} processes and was ended", describe(program)),
-                    "look for a loop that starts processes and does not wait for them",
-                );
-            }
+        tokio::time::sleep(pause).await;
+        let family = family.clone();
+        let began = Instant::now();
+        match tokio::task::spawn_blocking(move || excess(&family, memory_bytes)).await {
+            Ok(Some(excess)) => return excess,
             // An error means that the peer is ending, and this with it.
             Ok(None) | Err(_) => pause = (began.elapsed() * PAUSE_FACTOR).clamp(LOOK_EVERY, PAUSE_MAX),
         }

@@ -1,5 +1,6 @@
 //! One process: how it begins, and how all of it ends.
 
+use std::os::fd::AsFd;
 use std::process::{ExitStatus, Stdio};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -52,12 +53,21 @@ pub(crate) struct Pipes {
 
 impl Process {
     pub(crate) fn start(program: &Program, folder: Folder, watchdog: &Arc<Watchdog>) -> Result<(Self, Pipes)> {
+        let mut process = Self::spawn(program, folder, Stdio::piped(), watchdog)?;
+        let pipes = (process.child.stdin.take(), process.child.stdout.take(), process.take_stderr());
+        let (Some(stdin), Some(stdout), Some(stderr)) = pipes else { return Err(Error::bug("a program has no pipes")) };
+        Self::open_gate(&stdin);
+        Ok((process, Pipes { stdin, stdout, stderr }))
+    }
+
+    /// Starts the shell, which waits for [`Process::open_gate`].
+    pub(crate) fn spawn(program: &Program, folder: Folder, input: Stdio, watchdog: &Arc<Watchdog>) -> Result<Self> {
         let failed = |why: &str| {
             let hint = "the machine may have too many processes, or no /bin/sh";
             Error::invalid(format!("{} cannot be started: {why}", describe(program)), hint)
         };
         let path = std::env::var_os("PATH").unwrap_or_else(|| PATH.into());
-        let mut child = Command::new("/bin/sh")
+        let child = Command::new("/bin/sh")
             .arg("-c")
             .arg(format!("{GATE}{PREPARE}{}", program.command))
             .current_dir(folder.path())
@@ -69,22 +79,27 @@ impl Process {
             .envs(program.environment.iter().map(|(name, value)| (name, value)))
             .process_group(0)
             .kill_on_drop(true)
-            .stdin(Stdio::piped())
+            .stdin(input)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
             .map_err(|error| failed(&error.to_string()))?;
         let group =
             child.id().and_then(|pid| Pid::from_raw(pid.cast_signed())).ok_or_else(|| failed("it has no id"))?;
-        let pipes = (child.stdin.take(), child.stdout.take(), child.stderr.take());
         folder.family().mark.put_on(group);
         watchdog.began(group);
-        let process = Self { group, is_over: false, watchdog: watchdog.clone(), child, folder };
-        let (Some(stdin), Some(stdout), Some(stderr)) = pipes else { return Err(failed("it has no pipes")) };
+        Ok(Self { group, is_over: false, watchdog: watchdog.clone(), child, folder })
+    }
+
+    /// Lets the command begin.
+    pub(crate) fn open_gate(input: impl AsFd) {
         // The pipe is empty, so this does not wait. It fails if the shell has refused the
         // command, which its exit code tells.
-        let _ = rustix::io::write(&stdin, b"\n");
-        Ok((process, Pipes { stdin, stdout, stderr }))
+        let _ = rustix::io::write(input, b"\n");
+    }
+
+    pub(crate) fn take_stderr(&mut self) -> Option<ChildStderr> {
+        self.child.stderr.take()
     }
 
     /// Its working directory.

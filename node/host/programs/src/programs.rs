@@ -1,5 +1,5 @@
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use close_fds::CloseFdsBuilder;
@@ -19,6 +19,7 @@ use crate::launch;
 use crate::logs::Logs;
 use crate::mark::Marks;
 use crate::offer::ProgramOffer;
+use crate::resident::ResidentProcess;
 use crate::resources::{Claim, Resources};
 use crate::running_logs::RunningLogs;
 use crate::values::Values;
@@ -48,7 +49,7 @@ struct ProgramsState {
 /// What is known of this machine's processes.
 #[derive(Debug)]
 pub(crate) struct Machine {
-    pub(crate) logs: Logs,
+    pub(crate) logs: Arc<Logs>,
     pub(crate) running_logs: RunningLogs,
     pub(crate) watchdog: Arc<Watchdog>,
 }
@@ -89,11 +90,23 @@ impl LocalPrograms {
             actors: ActorShares::default(),
             waiting: Arc::default(),
             machine: Machine {
-                logs: Logs::default(),
+                logs: Arc::default(),
                 running_logs: RunningLogs::default(),
                 watchdog: Arc::new(Watchdog::new(marks)),
             },
         })))
+    }
+
+    /// Starts a process that serves many jobs. The program's job, files, time limit and output limit are not used.
+    pub fn start_resident(&self, mut program: Program) -> Result<ResidentProcess> {
+        self.0.resources.offer.pass_variables(&mut program, &ProgramNeeds::default());
+        self.0.show_gpus(&mut program, None);
+        ResidentProcess::start(program, self.0.folders.make()?, &self.0.machine)
+    }
+
+    /// The directory for the executables of resident processes. It is removed when the peer starts.
+    pub fn executables_dir(&self) -> PathBuf {
+        self.0.folders.dir().with_file_name("executables")
     }
 }
 
