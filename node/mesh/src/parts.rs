@@ -1,13 +1,13 @@
 //! The peer and the ports that a [`Mesh`](crate::Mesh) shares with its tasks.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use shoal_ports::{Clock, Rng, Spawner};
 use shoal_runtime::Peer;
-use shoal_tasks::ActorClient;
-use shoal_types::{Error, ErrorClass, Result};
+use shoal_tasks::{ActorClient, ActorRoute};
+use shoal_types::{Error, ErrorClass, JobTerms, RequestId, Result};
 
 /// The pauses before work is tried again that has failed because a peer, a link or a disk did.
 const RETRY_PAUSES_MS: [u64; 6] = [100, 400, 1_000, 2_000, 4_000, 8_000];
@@ -21,28 +21,52 @@ pub struct MeshParts {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) spawner: Arc<dyn Spawner>,
     /// The number of jobs that tasks of this peer have waited for.
-    pub(crate) waiters: AtomicU64,
+    waiters: AtomicU64,
 }
 
 impl MeshParts {
     pub fn new(peer: Peer, clock: Arc<dyn Clock>, spawner: Arc<dyn Spawner>, rng: Arc<dyn Rng>) -> Arc<Self> {
-        let mut random = [0; 16];
-        rng.fill(&mut random);
-        let actors = ActorClient::new(Box::new(peer.clone()), clock.clone(), u128::from_le_bytes(random));
+        let actors = actor_client(Box::new(peer.clone()), clock.clone(), &*rng);
         Arc::new(Self { peer, actors, clock, spawner, waiters: AtomicU64::new(0) })
     }
 
-    /// Repeats work whose failure may pass, for about 15 seconds.
-    pub(crate) async fn retry<T, F: Future<Output = Result<T>>>(&self, work: impl Fn() -> F) -> Result<T> {
-        for pause_ms in RETRY_PAUSES_MS {
-            match work().await {
-                Err(error) if may_pass(&error) => tracing::info!(%error, "trying again"),
-                outcome => return outcome,
-            }
-            self.clock.sleep(Duration::from_millis(pause_ms)).await;
-        }
-        work().await
+    pub fn peer(&self) -> &Peer {
+        &self.peer
     }
+
+    /// Returns the peer as a task uses it to submit one job. The task's slot is lent out while that job runs.
+    ///
+    /// # Errors
+    /// If too many tasks of this peer are waiting already.
+    pub fn waiting_peer(&self) -> Result<Peer> {
+        let mut terms = JobTerms::default();
+        terms.waiter = Some(RequestId::from_bytes(u128::from(self.waiters.fetch_add(1, Relaxed)).to_le_bytes()));
+        let peer = self.peer.with_terms(terms);
+        peer.check_waiter()?;
+        Ok(peer)
+    }
+
+    pub(crate) async fn retry<T, F: Future<Output = Result<T>>>(&self, work: impl Fn() -> F) -> Result<T> {
+        retry(&self.clock, work).await
+    }
+}
+
+pub(crate) fn actor_client(route: Box<dyn ActorRoute>, clock: Arc<dyn Clock>, rng: &dyn Rng) -> Arc<ActorClient> {
+    let mut random = [0; 16];
+    rng.fill(&mut random);
+    ActorClient::new(route, clock, u128::from_le_bytes(random))
+}
+
+/// Repeats work whose failure may pass, for about 15 seconds.
+pub(crate) async fn retry<T, F: Future<Output = Result<T>>>(clock: &Arc<dyn Clock>, work: impl Fn() -> F) -> Result<T> {
+    for pause_ms in RETRY_PAUSES_MS {
+        match work().await {
+            Err(error) if may_pass(&error) => tracing::info!(%error, "trying again"),
+            outcome => return outcome,
+        }
+        clock.sleep(Duration::from_millis(pause_ms)).await;
+    }
+    work().await
 }
 
 fn may_pass(error: &Error) -> bool {

@@ -2,15 +2,18 @@
 
 use std::cell::RefCell;
 use std::marker::PhantomData;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 
 use futures::future::BoxFuture;
-use shoal_tasks::{Actor, Function, Input, Submission, Task, TaskRequest, TaskThreads, Value, task_depth, wait_for};
-use shoal_types::{Error, JobTerms, RequestId, Result};
+use shoal_ports::Clock;
+use shoal_tasks::worker::PeerClient;
+use shoal_tasks::{
+    Actor, ActorClient, Function, Input, Submission, Task, TaskRequest, TaskThreads, Value, task_depth, wait_for,
+};
+use shoal_types::{Error, Result};
 use tokio::sync::SetOnce;
 
-use crate::parts::MeshParts;
+use crate::parts::{MeshParts, retry};
 
 /// Tasks within tasks go so deep.
 const DEPTH_MAX: u8 = 32;
@@ -21,9 +24,30 @@ thread_local! {
 
 /// Leads from the threads of tasks to their mesh, which is made after them.
 #[derive(Clone, Default)]
-pub struct MeshLink(Arc<SetOnce<Weak<MeshParts>>>);
+pub struct MeshLink(Arc<SetOnce<Access<Weak<MeshParts>>>>);
+
+/// How a task reaches its peer.
+#[derive(Clone)]
+#[cfg_attr(not(unix), allow(dead_code, reason = "only Unix has workers"))]
+enum Access<Parts> {
+    InProcess(Parts),
+    FromWorker(WorkerParts),
+}
+
+/// What the tasks of a worker process have in place of [`MeshParts`].
+#[derive(Clone)]
+pub(crate) struct WorkerParts {
+    pub(crate) peer: PeerClient,
+    pub(crate) actors: Arc<ActorClient>,
+    pub(crate) clock: Arc<dyn Clock>,
+}
 
 impl MeshLink {
+    #[cfg(unix)]
+    pub(crate) fn of_worker(parts: WorkerParts) -> Self {
+        Self(Arc::new(SetOnce::from(Access::FromWorker(parts))))
+    }
+
     /// Wraps threads so that [`this_mesh`] works on them.
     pub fn threads(&self, threads: impl TaskThreads + 'static) -> Arc<dyn TaskThreads> {
         Arc::new(LinkedThreads { link: self.clone(), threads: Arc::new(threads) })
@@ -31,7 +55,7 @@ impl MeshLink {
 
     /// Names the mesh, once its peer has started. Only the first call counts.
     pub fn connect(&self, parts: &Arc<MeshParts>) {
-        _ = self.0.set(Arc::downgrade(parts));
+        _ = self.0.set(Access::InProcess(Arc::downgrade(parts)));
     }
 }
 
@@ -58,7 +82,7 @@ impl TaskThreads for LinkedThreads {
 
 /// The mesh inside of a task. Its methods block, and the task gives up its slot while it waits for others.
 pub struct TaskMesh {
-    parts: Arc<MeshParts>,
+    access: Access<Arc<MeshParts>>,
     threads: Arc<dyn TaskThreads>,
     depth: u8,
     /// Only the task's own thread knows of its cancellation.
@@ -74,11 +98,15 @@ pub fn this_mesh() -> Result<TaskMesh> {
         let what = "this_mesh() is for the thread of a task";
         return Err(Error::invalid(what, "a program uses its Mesh, and an actor ActorContext::send"));
     };
-    let parts = match link.0.get().cloned() {
-        Some(parts) => parts,
+    let access = match link.0.get().cloned() {
+        Some(access) => access,
         None => wait_for(&threads, async move { Ok(link.0.wait().await.clone()) })?,
     };
-    Ok(TaskMesh { parts: parts.upgrade().ok_or(Error::Cancelled)?, threads, depth, thread: PhantomData })
+    let access = match access {
+        Access::InProcess(parts) => Access::InProcess(parts.upgrade().ok_or(Error::Cancelled)?),
+        Access::FromWorker(parts) => Access::FromWorker(parts),
+    };
+    Ok(TaskMesh { access, threads, depth, thread: PhantomData })
 }
 
 impl TaskMesh {
@@ -88,16 +116,19 @@ impl TaskMesh {
             let what = format!("tasks within tasks go {DEPTH_MAX} deep at most");
             return Err(Error::invalid(what, "compute small cases in place"));
         }
-        let mut terms = JobTerms::default();
-        terms.waiter = Some(RequestId::from_bytes(u128::from(self.parts.waiters.fetch_add(1, Relaxed)).to_le_bytes()));
-        let (peer, request) = (self.parts.peer.with_terms(terms), TaskRequest::new(task, input)?.within(self.depth));
+        let request = TaskRequest::new(task, input)?.within(self.depth);
         // Deeper tasks come first, so that few wait at a time.
         let priority = i32::from(self.depth) + 1;
-        let parts = self.parts.clone();
+        let access = self.access.clone();
         wait_for(&self.threads, async move {
-            peer.check_waiter()?;
-            let submit = || Submission::new(&peer, Ok(request.clone())).priority(priority);
-            parts.retry(|| async { submit().await?.await }).await
+            match access {
+                Access::InProcess(parts) => {
+                    let peer = parts.waiting_peer()?;
+                    let submit = || Submission::new(&peer, Ok(request.clone())).priority(priority);
+                    parts.retry(|| async { submit().await?.await }).await
+                }
+                Access::FromWorker(parts) => retry(&parts.clock, || parts.peer.run_job(&request)).await,
+            }
         })
     }
 
@@ -108,7 +139,10 @@ impl TaskMesh {
 
     /// Like [`NamedActor::call`](crate::NamedActor::call). A task that runs twice calls twice.
     pub fn call_actor<A: Actor>(&self, name: &str, message: A::Message) -> Result<A::Reply> {
-        let actor = self.parts.actors.handle::<A>(name)?;
+        let actor = match &self.access {
+            Access::InProcess(parts) => parts.actors.handle::<A>(name)?,
+            Access::FromWorker(parts) => parts.actors.handle::<A>(name)?,
+        };
         wait_for(&self.threads, async move { actor.call(message).await })
     }
 
@@ -116,8 +150,13 @@ impl TaskMesh {
     ///
     /// Each call reads the object as it is then. A task may run twice, so do not replace the object during the job.
     pub fn get(&self, name: &str) -> Result<Vec<u8>> {
-        let parts = self.parts.clone();
+        let access = self.access.clone();
         let name = name.to_owned();
-        wait_for(&self.threads, async move { parts.get(&name).await })
+        wait_for(&self.threads, async move {
+            match access {
+                Access::InProcess(parts) => parts.get(&name).await,
+                Access::FromWorker(parts) => retry(&parts.clock, || parts.peer.get_object(&name)).await,
+            }
+        })
     }
 }

@@ -26,7 +26,7 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(1);
 
 type Work = Box<dyn FnOnce() + Send>;
 
-pub(crate) struct SystemThreads {
+pub struct SystemThreads {
     peer: PeerId,
     room: Arc<Semaphore>,
     runtime: Handle,
@@ -34,7 +34,7 @@ pub(crate) struct SystemThreads {
 }
 
 impl SystemThreads {
-    pub(crate) fn new(peer: PeerId, slots: u32) -> Self {
+    pub fn new(peer: PeerId, slots: u32) -> Self {
         // A peer runs short tasks beside those that fill its slots, and those that wait.
         let threads = (2 + WAITERS_PER_SLOT) * slots as usize + CANCELLED_THREADS_MAX;
         let idle = Arc::<IdleThreads>::default();

@@ -2,9 +2,10 @@
 
 mod attempt;
 mod outputs;
+pub(crate) mod shipped;
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use futures::future::{self, BoxFuture, FutureExt};
@@ -17,12 +18,13 @@ use shoal_types::{
 
 use self::outputs::Outputs;
 use crate::actor::ActorTypes;
-use crate::handles::{HandleStore, Lease};
+use crate::handles::{ChunkAccess, HandleStore, Lease};
 use crate::pipeline::planner;
 use crate::pipeline::source::PlanContext;
 use crate::request::{JobInput, RequestHead};
 use crate::run::{MemoryBudget, Run};
-use crate::{Tasks, plan};
+use crate::worker::{Callback, PeerClient, TaskWorkers};
+use crate::{Tasks, plan, wait_for};
 
 /// Where a user's functions run.
 pub trait TaskThreads: Send + Sync {
@@ -60,12 +62,22 @@ pub(crate) struct Shared {
     pub(crate) budget: Arc<MemoryBudget>,
     pub(crate) handles: Arc<HandleStore>,
     outputs: Outputs,
+    workers: OnceLock<Arc<dyn TaskWorkers>>,
 }
 
 impl Shared {
-    /// Keeps what a task has stored until its job is released on this peer.
+    /// Keeps what a task has stored until its job is released on this peer. Call it on the task's thread.
     pub(crate) fn keep_for_job(&self, job: JobId, lease: Lease) -> Result<()> {
-        self.outputs.keep_lease(job, lease)
+        let Some(peer) = self.handles.peer_client().cloned() else { return self.outputs.keep_lease(job, lease) };
+        // A worker may be killed at any time, so its peer takes the chunks over.
+        let chunks = lease.chunks().cloned().collect();
+        wait_for(&self.config.threads, async move { peer.request(Callback::KeepForJob { job, chunks }).await })
+    }
+
+    fn forget_in_workers(&self, job: JobId) {
+        if let Some(workers) = self.workers.get() {
+            workers.forget(job);
+        }
     }
 }
 
@@ -73,12 +85,22 @@ impl TaskCompute {
     pub fn new(mut config: TaskComputeConfig) -> Self {
         let handles = HandleStore::install(&mut config);
         let budget = MemoryBudget::new(config.memory_bytes);
-        Self(Arc::new(Shared { config, budget, handles, outputs: Outputs::default() }))
+        Self(Arc::new(Shared { config, budget, handles, outputs: Outputs::default(), workers: OnceLock::new() }))
     }
 
     /// Connects it to its peer, as soon as that has started.
     pub fn attach(&self, peer: &Peer) {
-        self.0.handles.attach(peer);
+        self.0.handles.attach(ChunkAccess::Peer(peer.temporary_store()));
+    }
+
+    /// Like [`TaskCompute::attach`], in a worker process.
+    pub fn attach_in_worker(&self, peer: PeerClient) {
+        self.0.handles.attach(ChunkAccess::Worker(peer));
+    }
+
+    /// Has workers run the code of shipped jobs, which otherwise runs in this process. Only the first call counts.
+    pub fn use_workers(&self, workers: Arc<dyn TaskWorkers>) {
+        self.0.workers.get_or_init(|| workers);
     }
 
     /// The data of broadcast values and cached datasets.
@@ -137,10 +159,12 @@ impl Compute for TaskCompute {
 
     fn release(&self, job: JobId) {
         self.0.outputs.release(job);
+        self.0.forget_in_workers(job);
     }
 
     fn forget(&self, job: JobId) {
         self.0.outputs.forget(job);
+        self.0.forget_in_workers(job);
     }
 
     fn cutter(&self, name: &str, format: Format) -> Box<dyn Cutter> {

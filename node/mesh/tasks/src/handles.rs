@@ -9,6 +9,7 @@
 mod blob;
 mod blocks;
 mod broadcast;
+mod chunk_access;
 mod dataset;
 mod decoded_cache;
 mod lease;
@@ -23,6 +24,7 @@ pub(crate) use self::blob::StoredValue;
 pub(crate) use self::blocks::Block;
 pub use self::blocks::{CachedPartition, EncodedRows};
 pub use self::broadcast::{Broadcast, BroadcastObject, EncodedValue, FromObject};
+pub(crate) use self::chunk_access::ChunkAccess;
 pub use self::dataset::Cached;
 pub(crate) use self::dataset::even_shares;
 pub(crate) use self::lease::Lease;

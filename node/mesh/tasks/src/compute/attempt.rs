@@ -15,6 +15,7 @@ use shoal_types::{
     Error, Fingerprint, InputPin, Manifest, OutputId, PeerId, ProgramOutput, Result, TaskReport, TaskSpec, wire,
 };
 
+use super::shipped::ShippedAttempt;
 use super::{Finished, Shared};
 use crate::Chunk;
 use crate::body::{TaskInput, call_user};
@@ -24,7 +25,7 @@ use crate::chunk::LINE_BYTES_MAX;
 use crate::encoding::decode;
 use crate::fragment::{Content, Fragment, Piece, Sink, Step, TaskScope, answer_header};
 use crate::output::Output;
-use crate::pipeline::step::{PipelineInput, PipelineStep};
+use crate::pipeline::step::{Action, PipelineInput, PipelineStep};
 use crate::run::{FrameStore, Run, RunReader};
 use crate::task::TaskIdentity;
 
@@ -33,6 +34,15 @@ const READS_AT_ONCE: usize = 8;
 
 /// The most outputs in one request to their holder.
 const OUTPUTS_PER_FETCH: usize = 4_096;
+
+/// What one task needs of its stage's fragment.
+pub(super) struct Assignment {
+    /// The fragment without any parts.
+    pub(super) fragment: Fragment,
+    pub(super) part: Bytes,
+    /// The arguments of a pipeline.
+    pub(super) arguments: Bytes,
+}
 
 struct Attempt {
     shared: Arc<Shared>,
@@ -51,10 +61,33 @@ pub(super) async fn run(
     fragment: Bytes,
     io: Arc<dyn TaskIo>,
 ) -> Result<TaskReport> {
-    let (began, id) = (shared.config.clock.now(), spec.output);
-    let (Fragment { task, step, sink, scope, parts }, part) = Fragment::decode(&fragment, id.task.partition)?;
-    shared.config.tasks.build.check_admitted(&scope.builds, shared.config.peer)?;
+    let id = spec.output;
+    let assignment = Assignment::decode(&fragment, id.task.partition)?;
+    let builds = &assignment.fragment.scope.builds;
+    shared.config.tasks.build.check_admitted(builds, shared.config.peer)?;
     let store = shared.outputs.store_of(id.task.job, shared.new_store())?;
+    if let Some(shipment) = builds.shipment().cloned()
+        && let Some(workers) = shared.workers.get().cloned()
+        && assignment.calls_user_code()
+    {
+        return workers.run(shipment, ShippedAttempt { shared, spec, assignment, store, io }).await;
+    }
+    let (buckets, report) = execute(&shared, spec, assignment, store.clone(), io).await?;
+    shared.outputs.keep(id, buckets, &store)?;
+    Ok(report)
+}
+
+/// Runs a task in this process, and writes its output to `store`.
+pub(super) async fn execute(
+    shared: &Arc<Shared>,
+    spec: TaskSpec,
+    assignment: Assignment,
+    store: FrameStore,
+    io: Arc<dyn TaskIo>,
+) -> Result<Finished> {
+    let began = shared.config.clock.now();
+    let id = spec.output;
+    let Assignment { fragment: Fragment { task, step, sink, scope, .. }, part, arguments } = assignment;
     let mut attempt = Attempt { shared: shared.clone(), spec, scope, io, store, traffic: TaskReport::default() };
     let is_publication = step.gives_names();
     let has_one_reader = !matches!(step, Step::Pipeline(_) | Step::Sample { .. });
@@ -82,7 +115,6 @@ pub(super) async fn run(
         Step::Concatenate => attempt.concatenate(&sink).await?,
         Step::Publish(output) => attempt.publish(output).await?,
         Step::Pipeline(PipelineStep { destination, action }) => {
-            let (_, arguments) = Fragment::decode(&fragment, parts.saturating_sub(1))?;
             attempt.run_pipeline(&task, PipelineInput { arguments, destination }, action, part).await?
         }
     };
@@ -94,15 +126,27 @@ pub(super) async fn run(
         }
         Sink::NextStage | Sink::Folder(_) | Sink::Lines { .. } => {}
     }
-    shared.outputs.keep(id, buckets, &attempt.store)?;
     let elapsed_ms = shared.config.clock.now().saturating_sub(began).as_millis() as u64;
-    Ok(TaskReport {
-        rows: report.rows,
-        bytes: report.bytes,
-        fingerprint: report.fingerprint,
-        elapsed_ms,
-        ..attempt.traffic
-    })
+    let TaskReport { rows, bytes, fingerprint, .. } = report;
+    Ok((buckets, TaskReport { rows, bytes, fingerprint, elapsed_ms, ..attempt.traffic }))
+}
+
+impl Assignment {
+    fn decode(bytes: &Bytes, partition: u32) -> Result<Self> {
+        let (fragment, part) = Fragment::decode(bytes, partition)?;
+        let arguments = match fragment.step {
+            Step::Pipeline(_) => Fragment::decode(bytes, fragment.parts.saturating_sub(1))?.1,
+            _ => Bytes::new(),
+        };
+        Ok(Self { fragment: Fragment { parts: 0, ..fragment }, part, arguments })
+    }
+
+    fn calls_user_code(&self) -> bool {
+        !matches!(
+            self.fragment.step,
+            Step::Concatenate | Step::Publish(_) | Step::Pipeline(PipelineStep { action: Action::Commit, .. })
+        )
+    }
 }
 
 impl Shared {
@@ -208,6 +252,8 @@ impl Attempt {
             }
         }
         runs.push(run);
+        // What a worker reads from its own peer does not cross the network.
+        let bytes = if holder == self.shared.config.peer { 0 } else { bytes };
         Ok((outputs.iter().copied().zip(runs).collect(), bytes))
     }
 

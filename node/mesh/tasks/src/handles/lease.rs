@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use shoal_runtime::{HeldChunks, Peer};
-use shoal_types::{ErrorClass, JobId, Result};
+use shoal_types::{ChunkRef, ErrorClass, JobId, Result};
 
 /// Attempts to record the chunks of a detached job. Each waits for a quorum by itself.
 const PIN_ATTEMPTS: u32 = 3;
@@ -20,7 +20,25 @@ type Captured = (Lease, BTreeSet<usize>);
 
 /// Keeps chunks in the mesh until its last clone is dropped, or this peer is gone.
 #[derive(Clone, Default)]
-pub(crate) struct Lease(Vec<Arc<HeldChunks>>);
+pub(crate) struct Lease(Vec<Arc<Hold>>);
+
+/// Chunks that this peer holds until the guard is dropped.
+pub(crate) struct Hold {
+    pub(super) chunks: Vec<ChunkRef>,
+    _guard: Box<dyn Send + Sync>,
+}
+
+impl Hold {
+    pub(super) fn new(chunks: Vec<ChunkRef>, guard: impl Send + Sync + 'static) -> Self {
+        Self { chunks, _guard: Box::new(guard) }
+    }
+}
+
+impl From<HeldChunks> for Hold {
+    fn from(held: HeldChunks) -> Self {
+        Self::new(held.chunks.clone(), held)
+    }
+}
 
 /// Restores the outer capture, even after a panic.
 struct OuterCapture(Option<Captured>);
@@ -53,8 +71,12 @@ impl Lease {
         });
     }
 
-    pub(super) fn add(&mut self, held: HeldChunks) {
-        self.0.push(Arc::new(held));
+    pub(crate) fn chunks(&self) -> impl Iterator<Item = &ChunkRef> {
+        self.0.iter().flat_map(|held| &held.chunks)
+    }
+
+    pub(crate) fn add(&mut self, held: impl Into<Hold>) {
+        self.0.push(Arc::new(held.into()));
     }
 
     pub(crate) fn merge(&mut self, other: Self) {
@@ -63,7 +85,7 @@ impl Lease {
 
     /// Has the mesh keep the chunks until a detached job has ended.
     pub(crate) async fn pin(&self, peer: &Peer, job: JobId) -> Result<()> {
-        let chunks: BTreeMap<_, _> = self.0.iter().flat_map(|held| &held.chunks).map(|it| (it.id, it)).collect();
+        let chunks: BTreeMap<_, _> = self.chunks().map(|it| (it.id, it)).collect();
         if chunks.is_empty() {
             return Ok(());
         }

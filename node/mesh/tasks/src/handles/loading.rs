@@ -190,7 +190,11 @@ impl HandleStore {
             cache.budget_bytes >> 20,
             cache.used_bytes >> 20,
         );
-        Error::invalid(what, "drop other broadcast values, raise MeshBuilder::memory, or join with a cached dataset")
+        let limit = match self.peer_client() {
+            Some(_) => "Tasks::worker_memory and the peer's --memory",
+            None => "MeshBuilder::memory",
+        };
+        Error::invalid(what, format!("drop other broadcast values, raise {limit}, or join with a cached dataset"))
     }
 }
 

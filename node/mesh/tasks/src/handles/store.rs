@@ -7,12 +7,12 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_ports::{Clock, Spawner};
-use shoal_runtime::{Peer, TemporaryStore};
 use shoal_types::{ChunkId, ChunkRef, Error, PeerId, Result};
 
-use super::Lease;
 use super::blob::Blob;
 use super::decoded_cache::DecodedCache;
+use super::{ChunkAccess, Lease};
+use crate::worker::PeerClient;
 use crate::{TaskComputeConfig, TaskThreads};
 
 /// Up to so many bytes travel within their handle, and are not stored.
@@ -37,7 +37,7 @@ pub struct HandleStore {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) cache: Mutex<DecodedCache>,
     /// Set as soon as the peer has started.
-    chunks: OnceLock<TemporaryStore>,
+    chunks: OnceLock<ChunkAccess>,
 }
 
 /// Threads on which handles find their peer's store.
@@ -69,8 +69,16 @@ impl HandleStore {
         store
     }
 
-    pub(crate) fn attach(&self, peer: &Peer) {
-        self.chunks.get_or_init(|| peer.temporary_store());
+    pub(crate) fn attach(&self, chunks: ChunkAccess) {
+        self.chunks.get_or_init(|| chunks);
+    }
+
+    /// The connection to the peer, if this process is a worker.
+    pub(crate) fn peer_client(&self) -> Option<&PeerClient> {
+        match self.chunks.get()? {
+            ChunkAccess::Peer(_) => None,
+            ChunkAccess::Worker(peer) => Some(peer),
+        }
     }
 
     /// Stores bytes for as long as the lease lives.
@@ -128,7 +136,7 @@ impl HandleStore {
         ))
     }
 
-    pub(super) fn chunks(&self) -> Result<&TemporaryStore> {
+    pub(super) fn chunks(&self) -> Result<&ChunkAccess> {
         self.chunks.get().ok_or_else(|| Error::NotReady { peer: self.peer, why: "it is starting".into() })
     }
 
@@ -147,7 +155,7 @@ impl HandleStore {
 
     async fn read_chunk(&self, blob: &Blob, chunk: ChunkId) -> Result<Bytes> {
         let store = self.chunks()?;
-        let read = if matches!(blob, Blob::Object(_)) { store.get_plain(chunk).await } else { store.get(chunk).await };
+        let read = store.get(chunk, !matches!(blob, Blob::Object(_))).await;
         self.explain_loss(read).await
     }
 }

@@ -1,0 +1,25 @@
+//! A program that cannot be a worker is refused with the reason.
+
+use super::*;
+
+#[tokio::test]
+async fn a_failed_start_names_its_cause_and_the_remedy() {
+    // Opens channel 3, and sends the version "old" on it.
+    let other_release = r"printf '\0\3\0\0\0\0\0\0\0\0\0\0\0\2\3\0\0\0\0\0\0\0\3\0\0\0old' >&3; sleep 100";
+    for (prelude, words) in [
+        ("echo usage: tests FILE; exit 2", ["usage: tests FILE", "first line of main"]),
+        ("exit 127", ["code 127", "shared libraries"]),
+        ("export OTHER_TASKS=1", ["registers other tasks", "environment"]),
+        ("export MESH_BEFORE_SHIP=1", ["cannot start a Mesh", "first line of main"]),
+        (other_release, ["built with old", "release"]),
+    ] {
+        let fixture = Fixture::start_with(prelude, WorkerLimits::default()).await;
+        assert_mentions(&fixture.act("never", Action::Return).await.unwrap_err(), &words);
+    }
+}
+
+#[tokio::test]
+async fn a_main_that_never_reaches_ship_is_given_up() {
+    let fixture = Fixture::start_with("sleep 100", WorkerLimits::default()).await;
+    assert_mentions(&fixture.act("never", Action::Return).await.unwrap_err(), &["not ready", "first line of main"]);
+}
