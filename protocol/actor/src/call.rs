@@ -45,21 +45,21 @@ pub struct Letter {
 }
 
 /// One call as the user's code gets it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Call {
     /// The same whenever this call is run.
     pub id: String,
     pub input: Input,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Input {
     Construct(Bytes),
     Message(Bytes),
     Alarm,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlarmChange {
     #[default]
     Keep,
@@ -71,13 +71,13 @@ pub enum AlarmChange {
 }
 
 /// What a call does beside changing the state. Both are stored together.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Effects {
     pub letters: Vec<Letter>,
     pub alarm: AlarmChange,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     pub reply: Result<Bytes>,
     /// Why the call has failed, also where the reply tells that in the code's own way.
@@ -96,6 +96,7 @@ impl Letter {
     pub(crate) fn bytes(&self) -> usize {
         let code = match &self.class.code {
             crate::ActorCode::Program(program) => program.command.len() + program.file.len() + program.digest.len(),
+            crate::ActorCode::Shipped(code) => code.record.len() + code.build.len(),
             crate::ActorCode::Rust { .. } => 0,
         };
         self.to.as_str().len() + code + self.arguments.as_ref().map_or(0, Bytes::len) + self.message.len()

@@ -4,6 +4,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, ObjectName, ProgramNeeds, Result};
 
+use crate::ShippedCode;
+
 /// The longest name of an actor. Those of its records are longer.
 const NAME_BYTES_MAX: usize = 512;
 
@@ -20,6 +22,7 @@ pub enum ActorCode {
         version: u32,
     },
     Program(Box<ActorProgram>),
+    Shipped(Box<ShippedCode>),
 }
 
 /// A process that runs turns.

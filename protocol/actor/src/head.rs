@@ -6,9 +6,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Caller, Error, ObjectName, Result, wire};
 
-use crate::{ActorClass, CallerId, Delivery, Letter, Replies, SenderId};
+use crate::{ActorClass, CallerId, Delivery, Letter, Replies, SenderId, ShippedCode};
 
 const FORMAT: u8 = 1;
+
+/// The format of a head that names shipped code. Release 0.5.0 refuses it, and reads all other heads.
+const SHIPPED_FORMAT: u8 = 2;
 
 /// A caller's last replies are kept for so long, and with many callers or bytes for the shorter time.
 const REMEMBERED_MS: u64 = 600_000;
@@ -105,12 +108,19 @@ impl Head {
     }
 
     pub fn encode(&self) -> Result<Bytes> {
-        wire::encode(&(FORMAT, self))
+        let format = if self.shipped_code().next().is_some() { SHIPPED_FORMAT } else { FORMAT };
+        wire::encode(&(format, self))
+    }
+
+    /// The shipped code that the actor and its unsent letters need.
+    pub fn shipped_code(&self) -> impl Iterator<Item = &ShippedCode> {
+        let of_letters = self.outbox.iter().map(|queued| &queued.letter.class);
+        std::iter::once(&self.class).chain(of_letters).filter_map(|class| class.code.shipped())
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self> {
         match wire::decode_prefix::<u8>(bytes)?.0 {
-            FORMAT => Ok(wire::decode::<(u8, Self)>(bytes)?.1),
+            FORMAT | SHIPPED_FORMAT => Ok(wire::decode::<(u8, Self)>(bytes)?.1),
             later => Err(Error::invalid(format!("the actor is stored in the format {later}"), "upgrade this peer")),
         }
     }

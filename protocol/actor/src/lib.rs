@@ -9,9 +9,11 @@
 mod call;
 mod class;
 mod head;
+mod shipped;
 mod turn;
 
 pub use call::{AlarmChange, Batch, Call, CallerId, Delivery, Effects, Input, Letter, Outcome, Replies, SenderId};
 pub use class::{ActorClass, ActorCode, ActorProgram, Creation, check_name};
 pub use head::{Alarm, Head, Marker, QueuedLetter};
+pub use shipped::{CodeSource, ShippedCode, ShippedFiles};
 pub use turn::{Budget, FinishedTurn, Turn, TurnRefusal};

@@ -100,7 +100,7 @@ pub(crate) async fn call(
         }
         _ => return Err(Error::invalid("calls need a caller, and new code needs a program and no calls", "").into()),
     };
-    let request = ActorRequest { name, class: view.class, is_rust: false, creation, work };
+    let request = ActorRequest { name, class: view.class, is_rust: false, creation, work, files: None };
     let ActorAnswer { version, digest, replies } = peer.ask_named_actor(request).await?;
     let failures = replies.iter().enumerate().filter_map(|(at, it)| Some((at, ErrorView::from(it.as_ref().err()?))));
     let view = AnswerView { version, digest, failures: failures.collect() };

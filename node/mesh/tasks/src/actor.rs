@@ -2,6 +2,7 @@
 
 mod client;
 mod runner;
+mod shipping;
 
 use std::time::Duration;
 

@@ -7,12 +7,15 @@
 //! ```
 
 mod activation;
+mod code_collection;
+mod code_records;
 mod listing;
 mod outbox;
 mod program;
 mod records;
 mod routing;
 mod running;
+mod shipped;
 mod turns;
 mod waker;
 
@@ -25,7 +28,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::channel::mpsc::UnboundedSender;
 use serde::{Deserialize, Serialize};
-use shoal_actor::{ActorClass, ActorCode, Batch, Call, Creation, Delivery, Outcome, Replies};
+use shoal_actor::{ActorClass, Batch, Call, Creation, Delivery, Outcome, Replies, ShippedCode, ShippedFiles};
 use shoal_cluster::common::node::Node;
 use shoal_messages::Capability;
 use shoal_objects::gc::Gc;
@@ -36,6 +39,7 @@ use shoal_types::{Caller, Error, Manifest, ObjectName, PeerId, Result};
 use tokio::sync::Semaphore;
 
 pub use self::listing::{NamedActorPage, NamedActorSummary};
+pub use self::shipped::ShippedActorRunner;
 use crate::jobs::Jobs;
 
 /// The bytes of all requests that wait at one peer.
@@ -53,7 +57,7 @@ pub trait ActorRunner: Send + Sync {
     fn run(&self, turn: TurnInput) -> BoxFuture<'static, Result<TurnOutput>>;
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct TurnInput {
     pub name: ObjectName,
     pub class: ActorClass,
@@ -63,7 +67,7 @@ pub struct TurnInput {
     pub calls: Vec<Call>,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct TurnOutput {
     pub state: Bytes,
     pub outcomes: Vec<Outcome>,
@@ -77,6 +81,8 @@ pub struct ActorRequest {
     pub is_rust: bool,
     pub creation: Option<Creation>,
     pub work: ActorWork,
+    /// The executables of the creation's class, if a program ships it. Those of a letter are already stored.
+    pub files: Option<Arc<ShippedFiles>>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -91,7 +97,7 @@ pub enum ActorWork {
 pub struct ActorAnswer {
     /// `None` if its constructor has failed. The one reply is then the constructor's.
     pub version: Option<u64>,
-    /// That of its program, if the request has a creation.
+    /// That of its program or its shipped build, if the request has a creation.
     pub digest: Option<String>,
     pub replies: Replies,
 }
@@ -103,6 +109,8 @@ enum Refusal {
     Rejected(Error),
     /// It cannot run the actor's code, and has changed nothing.
     Unfit(Error),
+    /// The actor is shipped and this host has only its own types, or the reverse. It has changed nothing.
+    OtherKind(Error),
     /// It has no room now, and has changed nothing.
     Busy(Error),
     /// It has failed, perhaps after the write.
@@ -119,6 +127,9 @@ pub(crate) struct NamedActors {
     jobs: Arc<Jobs>,
     /// Set once the peer's host has started: with the program's own actors, if it has any.
     runner: OnceLock<Option<Arc<dyn ActorRunner>>>,
+    shipped_runner: OnceLock<Arc<dyn ShippedActorRunner>>,
+    code_records: code_records::CodeRecords,
+    code_collections: code_collection::CodeCollections,
     awake: Mutex<BTreeMap<ObjectName, UnboundedSender<activation::Mail>>>,
     waiting_bytes: Arc<Semaphore>,
     /// The bytes of the heads that awake actors hold, and of those that have become garbage since a collection.
@@ -141,6 +152,9 @@ impl NamedActors {
             objects: objects.clone(),
             jobs: jobs.clone(),
             runner: OnceLock::new(),
+            shipped_runner: OnceLock::new(),
+            code_records: code_records::CodeRecords::default(),
+            code_collections: code_collection::CodeCollections::default(),
             awake: Mutex::default(),
             waiting_bytes: Arc::new(Semaphore::new(WAITING_BYTES_MAX)),
             cached_bytes: AtomicUsize::new(0),
@@ -156,12 +170,16 @@ impl NamedActors {
 impl ActorRequest {
     /// A request to an actor of this class, which is not made if it does not exist.
     pub fn new(name: ObjectName, class: &ActorClass, work: ActorWork) -> Self {
-        let is_rust = matches!(class.code, ActorCode::Rust { .. });
-        Self { name, class: class.name.clone(), is_rust, creation: None, work }
+        Self { name, class: class.name.clone(), is_rust: class.code.is_rust(), creation: None, work, files: None }
     }
 
-    fn capability(&self) -> Capability {
-        if self.is_rust { Capability::actor(&self.class) } else { Capability::engine() }
+    fn shipped_code(&self) -> Option<&ShippedCode> {
+        self.creation.as_ref()?.class.code.shipped()
+    }
+
+    /// What a host needs, depending on whether the actor is believed to be shipped.
+    fn capability(&self, is_shipped: bool) -> Capability {
+        if self.is_rust && !is_shipped { Capability::actor(&self.class) } else { Capability::engine() }
     }
 
     /// About what it takes of a peer's memory.
@@ -171,7 +189,8 @@ impl ActorRequest {
             ActorWork::Letters(delivery) => delivery.messages.iter().map(|(_, it)| it.len() + 128).sum(),
             ActorWork::ReplaceCode => 0,
         };
-        1024 + messages + self.creation.as_ref().map_or(0, |creation| creation.arguments.len())
+        let files = self.files.as_ref().map_or(0, |files| files.description.len() + size_of_val(&files.chunks[..]));
+        1024 + messages + files + self.creation.as_ref().map_or(0, |creation| creation.arguments.len())
     }
 
     fn mark_resent(&mut self) {
@@ -183,7 +202,11 @@ impl ActorRequest {
 
 impl Refusal {
     fn into_error(self) -> Error {
-        let (Self::Rejected(error) | Self::Unfit(error) | Self::Busy(error) | Self::Failed(error)) = self;
+        let (Self::Rejected(error)
+        | Self::Unfit(error)
+        | Self::OtherKind(error)
+        | Self::Busy(error)
+        | Self::Failed(error)) = self;
         error
     }
 }

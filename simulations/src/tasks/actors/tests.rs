@@ -1,3 +1,5 @@
+mod shipped;
+
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};

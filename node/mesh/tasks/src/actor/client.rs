@@ -3,19 +3,21 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use shoal_actor::{Batch, CallerId, Creation, check_name};
+use shoal_messages::Shipment;
 use shoal_ports::Clock;
 use shoal_runtime::{ActorAnswer, ActorRequest, ActorWork, Peer};
 use shoal_types::{Error, ErrorClass, ObjectName, Result};
 
+use super::shipping::ActorShipping;
 use super::{Actor, bytes_of, class_of};
 use crate::encoding::decode;
-use crate::lock;
+use crate::{Tasks, lock};
 
 /// How long a call is sent again, and the pause before.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -43,6 +45,7 @@ pub struct ActorClient {
     callers: Mutex<Callers>,
     /// For each actor a version, and when it was asked for.
     versions: Mutex<BTreeMap<ObjectName, (u64, Duration)>>,
+    shipping: OnceLock<ActorShipping>,
 }
 
 /// A caller has one call at a time, so a program has as many as it has made calls at once.
@@ -63,7 +66,18 @@ impl ActorClient {
     /// `random` must differ from that of any other client.
     pub fn new(route: Box<dyn ActorRoute>, clock: Arc<dyn Clock>, random: u128) -> Arc<Self> {
         let callers = Mutex::new(Callers { idle: Vec::new(), next_id: random, last_number: 0 });
-        Arc::new(Self { route, clock, callers, versions: Mutex::default() })
+        Arc::new(Self { route, clock, callers, versions: Mutex::default(), shipping: OnceLock::new() })
+    }
+
+    /// Makes calls to the actor types of `tasks` carry this program's code. Only the first call counts.
+    ///
+    /// `upload` returns the uploaded and leased shipment, or `None` while the code is to run in-process.
+    pub fn ship(
+        &self,
+        tasks: &Tasks,
+        upload: impl Fn() -> BoxFuture<'static, Result<Option<Arc<Shipment>>>> + Send + Sync + 'static,
+    ) {
+        self.shipping.get_or_init(|| ActorShipping::new(tasks.actors.clone(), Box::new(upload)));
     }
 
     pub fn handle<A: Actor>(self: &Arc<Self>, name: &str) -> Result<NamedActor<A>> {
@@ -76,6 +90,9 @@ impl ActorClient {
     }
 
     async fn call(&self, mut request: ActorRequest, message: Bytes) -> Result<Bytes> {
+        if let Some(shipping) = self.shipping.get() {
+            shipping.attach_code(&mut request).await?;
+        }
         let known = lock(&self.versions).get(&request.name).copied();
         let since = match known.filter(|(_, asked)| self.clock.now() < *asked + VERSION_FRESH) {
             Some((version, _)) => version,
@@ -94,6 +111,9 @@ impl ActorClient {
             let asked = self.clock.now();
             let error = match self.route.ask(request.clone()).await {
                 Ok(answer) => {
+                    if let Some(shipping) = self.shipping.get() {
+                        shipping.warn_if_outdated(&request, &answer);
+                    }
                     let mut versions = lock(&self.versions);
                     if versions.len() >= VERSIONS_MAX {
                         versions.clear();

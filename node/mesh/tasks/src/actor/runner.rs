@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_actor::{ActorCode, Call, Effects, Input, Outcome};
+use shoal_actor::{ActorClass, ActorCode, Call, Effects, Input, Outcome};
 use shoal_runtime::{ActorRunner, TurnInput, TurnOutput};
 use shoal_types::{Error, Result};
 
@@ -18,7 +18,7 @@ use crate::panics::{Unwind, catch_unwind};
 #[derive(Clone, Copy)]
 pub(crate) struct ActorBody {
     pub(crate) class: &'static str,
-    version: u32,
+    pub(crate) version: u32,
     run: fn(TurnInput) -> Result<TurnOutput>,
 }
 
@@ -31,6 +31,10 @@ impl ActorBody {
     pub(crate) fn of<A: Actor>() -> Self {
         Self { class: A::CLASS, version: A::VERSION, run: run_turn::<A> }
     }
+
+    pub(super) fn runs(&self, class: &ActorClass) -> bool {
+        self.class == class.name && Some(self.version) == class.code.rust_version()
+    }
 }
 
 impl ActorRunner for ActorTypes {
@@ -40,6 +44,7 @@ impl ActorRunner for ActorTypes {
 
     fn run(&self, turn: TurnInput) -> BoxFuture<'static, Result<TurnOutput>> {
         let (body, name) = (self.bodies.iter().find(|body| body.class == turn.class.name).copied(), turn.name.clone());
+        let shipped = turn.class.code.shipped().map(|_| (turn.class.code.clone(), self.bodies.clone()));
         let (done, outcome) = oneshot::channel();
         let run = move || body.map_or_else(|| Err(Error::bug("a turn of an unknown class")), |body| (body.run)(turn));
         let panicked = move |cause| match cause {
@@ -50,18 +55,29 @@ impl ActorRunner for ActorTypes {
         let started = self.threads.start(Box::new(move || drop(done.send(catch_unwind(run).map_err(panicked)))));
         async move {
             started.await?;
-            outcome.await.map_err(|_| Error::Cancelled)??
+            let mut output = outcome.await.map_err(|_| Error::Cancelled)???;
+            if let Some((code, bodies)) = shipped {
+                attach_code(&mut output, &code, &bodies);
+            }
+            Ok(output)
         }
         .boxed()
     }
 }
 
-fn run_turn<A: Actor>(TurnInput { name, class, state, now_ms, calls }: TurnInput) -> Result<TurnOutput> {
-    let mut actor = match (state, class.code) {
-        (None, _) => A::default(),
-        (Some(bytes), ActorCode::Rust { version }) if version < A::VERSION => {
-            A::upgrade(StoredState { version, bytes: &bytes })?
+/// Offers the sender's shipped code to the receivers whose types it has. Other receivers belong to other programs.
+fn attach_code(output: &mut TurnOutput, code: &ActorCode, bodies: &[ActorBody]) {
+    for letter in output.outcomes.iter_mut().flat_map(|outcome| &mut outcome.effects.letters) {
+        if bodies.iter().any(|body| body.runs(&letter.class)) {
+            letter.class.code = code.with_version_of(&letter.class.code);
         }
+    }
+}
+
+fn run_turn<A: Actor>(TurnInput { name, class, state, now_ms, calls }: TurnInput) -> Result<TurnOutput> {
+    let mut actor = match (state, class.code.rust_version()) {
+        (None, _) => A::default(),
+        (Some(bytes), Some(version)) if version < A::VERSION => A::upgrade(StoredState { version, bytes: &bytes })?,
         (Some(bytes), _) => decode(&bytes)?,
     };
     let mut outcomes = Vec::new();

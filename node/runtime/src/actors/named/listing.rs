@@ -2,7 +2,6 @@
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use shoal_actor::ActorCode;
 use shoal_objects::objects::quota::ACTORS;
 use shoal_types::{BucketName, Caller, ObjectEntry, Result};
 
@@ -25,6 +24,9 @@ pub struct NamedActorSummary {
     pub name: String,
     pub class: String,
     pub is_rust: bool,
+    /// The build that runs it, if its code is shipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<String>,
     pub state_bytes: u64,
     /// When it was last written.
     pub changed_ms: u64,
@@ -62,7 +64,8 @@ impl NamedActors {
         let (changed_ms, head) = (manifest.modified_ms, self.decode_head(manifest).await?.head);
         Ok(NamedActorSummary {
             name: name.key().strip_prefix(ACTORS).unwrap_or_default().to_owned(),
-            is_rust: matches!(head.class.code, ActorCode::Rust { .. }),
+            is_rust: head.class.code.is_rust(),
+            build: head.class.code.shipped().map(|code| code.build.clone()),
             class: head.class.name,
             state_bytes: head.state.len() as u64,
             changed_ms,

@@ -1,5 +1,6 @@
 //! Keeps heads, markers and code in the mesh's own bucket, which no key reaches.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::{Bytes, BytesMut};
@@ -81,10 +82,15 @@ impl NamedActors {
     }
 
     /// Deletes an actor with its state, its alarm, and the letters that it has not sent.
-    pub(crate) async fn remove_named_actor(&self, name: &ObjectName) -> Result<()> {
+    pub(crate) async fn remove_named_actor(self: &Arc<Self>, name: &ObjectName) -> Result<()> {
         let place = self.head_name(name)?;
-        self.metadata.read(&place).await?.ok_or_else(|| no_actor(name))?;
-        self.metadata.remove(&place, &PutCondition::Always.into(), true).await.map(drop)
+        let manifest = self.metadata.read(&place).await?.ok_or_else(|| no_actor(name))?;
+        self.metadata.remove(&place, &PutCondition::Always.into(), true).await?;
+        let head = manifest.inline.and_then(|bytes| Head::decode(&bytes).ok());
+        if head.is_none_or(|head| head.shipped_code().next().is_some()) {
+            self.collect_code_soon(name.bucket());
+        }
+        Ok(())
     }
 
     pub(super) async fn write_marker(&self, name: &ObjectName, class: &ActorClass, due_ms: u64) -> Result<Marker> {
@@ -142,7 +148,8 @@ impl NamedActors {
 pub(super) fn read_marker(entry: &ObjectEntry) -> Option<(Marker, ActorRequest)> {
     let name = ObjectName::new(entry.name.key().splitn(4, '/').nth(3)?).ok()?;
     let (marker, class, is_rust) = wire::decode(entry.manifest.inline.as_ref()?).ok()?;
-    Some((marker, ActorRequest { name, class, is_rust, creation: None, work: ActorWork::Calls(Default::default()) }))
+    let work = ActorWork::Calls(Default::default());
+    Some((marker, ActorRequest { name, class, is_rust, creation: None, work, files: None }))
 }
 
 fn marker_name(name: &ObjectName, Marker { due_ms, nonce }: Marker) -> Result<ObjectName> {

@@ -47,8 +47,10 @@ impl NamedActors {
 
     pub(super) async fn route(self: &Arc<Self>, mut asked: Asked) -> HostAnswer {
         let (mut unfit, mut failure, mut until) = (BTreeMap::new(), None, None);
-        loop {
-            let (hosts, mut busy) = (self.hosts_of(&asked.0), None);
+        let mut is_shipped = asked.0.shipped_code().is_some();
+        'round: loop {
+            is_shipped = is_shipped || self.has_only_shipped_code(&asked.0).await;
+            let (hosts, mut busy) = (self.hosts_of(&asked.0, is_shipped), None);
             for &host in &hosts {
                 if unfit.contains_key(&host) {
                     continue;
@@ -57,6 +59,15 @@ impl NamedActors {
                     Err(Refusal::Unfit(error)) => {
                         self.note_unfit(host, &asked.0);
                         unfit.insert(host, error);
+                    }
+                    Err(Refusal::OtherKind(error)) => {
+                        let now = self.ports.clock.now();
+                        if now >= *until.get_or_insert(now + PATIENCE) {
+                            return Err(Refusal::Failed(error));
+                        }
+                        is_shipped = !is_shipped;
+                        unfit.clear();
+                        continue 'round;
                     }
                     Err(Refusal::Failed(error)) => {
                         asked.0.mark_resent();
@@ -77,15 +88,24 @@ impl NamedActors {
             let are_unfit = !hosts.is_empty() && hosts.iter().all(|host| unfit.contains_key(host));
             if are_unfit || now >= *until.get_or_insert(now + PATIENCE) || self.jobs.is_stopping() {
                 let refusal = failure.map(Refusal::Failed).or(busy.map(Refusal::Busy));
-                return Err(refusal.unwrap_or_else(|| Refusal::Unfit(self.without_host(&asked.0, unfit))));
+                return Err(refusal.unwrap_or_else(|| Refusal::Unfit(self.without_host(&asked.0, is_shipped, unfit))));
             }
             self.ports.clock.sleep(PAUSE).await;
         }
     }
 
+    /// Whether a Rust actor is shipped, and no live program has its type to say so.
+    pub(super) async fn has_only_shipped_code(&self, request: &ActorRequest) -> bool {
+        let has_hosts = |is_shipped| !self.jobs.capabilities.peers_with(&request.capability(is_shipped)).is_empty();
+        if !request.is_rust || has_hosts(false) || !has_hosts(true) {
+            return false;
+        }
+        matches!(self.read_head(&request.name).await, Ok(Some(stored)) if stored.head.class.code.shipped().is_some())
+    }
+
     /// Rendezvous hashing over the peers that may have the class. Guests come and go, so members come first.
-    fn hosts_of(&self, request: &ActorRequest) -> Vec<PeerId> {
-        let peers = self.jobs.capabilities.peers_with(&request.capability());
+    fn hosts_of(&self, request: &ActorRequest, is_shipped: bool) -> Vec<PeerId> {
+        let peers = self.jobs.capabilities.peers_with(&request.capability(is_shipped));
         let (unfit, now) = (lock(&self.unfit), self.ports.clock.now());
         let is_unfit = |peer| !unfit.is_empty() && unfit.get(&unfit_key(peer, request)).is_some_and(|it| now < *it);
         let rank = |peer: PeerId| roles::actor_host_rank(&request.name, peer);
@@ -103,7 +123,7 @@ impl NamedActors {
         unfit.insert(unfit_key(peer, request), self.ports.clock.now() + UNFIT_FOR);
     }
 
-    fn without_host(&self, request: &ActorRequest, unfit: BTreeMap<PeerId, Error>) -> Error {
+    fn without_host(&self, request: &ActorRequest, is_shipped: bool, unfit: BTreeMap<PeerId, Error>) -> Error {
         // Peers that run no programs at all explain least.
         match unfit.into_iter().min_by_key(|(_, error)| error.is(ErrorCode::RunsNoPrograms)) {
             Some((_, error)) if error.is_over_quota() => error,
@@ -112,6 +132,10 @@ impl NamedActors {
                     format!("no peer can run the actor '{}'\n  {}: {error}", request.name, host_name(self, peer));
                 Error::invalid(what, error.hint())
             }
+            None if is_shipped => Error::invalid(
+                format!("no living peer can run the shipped code of the actor '{}'", request.name),
+                "start a peer of this release with: shoal up --allow-exec",
+            ),
             None if request.is_rust => Error::invalid(
                 format!("no living peer has the actor class '{}'", request.class),
                 "start a program that adds it with Tasks::actor",

@@ -28,14 +28,22 @@ impl Activation {
     /// Returns the class as this peer runs it: a Rust type may have a later version here.
     pub(super) async fn fit_class(&mut self, class: &ActorClass) -> Result<ActorClass, Interruption> {
         let program = match &class.code {
-            ActorCode::Program(_) if self.fit_for.as_ref() == Some(class) => return Ok(class.clone()),
+            ActorCode::Program(_) | ActorCode::Shipped(_) if self.fit_for.as_ref() == Some(class) => {
+                return Ok(class.clone());
+            }
             ActorCode::Program(program) => program,
+            ActorCode::Shipped(code) => {
+                self.fit_for = None;
+                Box::pin(self.actors.check_shipped(self.name.bucket(), code)).await?;
+                return Ok(self.fit_for.insert(class.clone()).clone());
+            }
             ActorCode::Rust { version: stored } => {
                 let runner = self.actors.runner.get().and_then(Option::as_ref);
                 let version = runner.and_then(|runner| runner.version_of(&class.name)).filter(|own| own >= stored);
                 self.fit_for = version.map(|version| ActorClass { code: ActorCode::Rust { version }, ..class.clone() });
                 let what = format!("it lacks version {stored} of the class '{}'", class.name);
-                return Ok(self.fit_for.clone().ok_or(Refusal::Unfit(Error::invalid(what, "upgrade its program")))?);
+                let refuse = if runner.is_some() { Refusal::Unfit } else { Refusal::OtherKind };
+                return Ok(self.fit_for.clone().ok_or(refuse(Error::invalid(what, "upgrade its program")))?);
             }
         };
         self.fit_for = None;
@@ -52,9 +60,10 @@ impl Activation {
         Err(refusal.into())
     }
 
-    /// Returns the state of a Rust actor as this program's later version writes it.
-    pub(super) async fn upgrade(&self, head: &Head) -> Result<Bytes, Refusal> {
-        Ok(self.load(&head.class, Some(head.state.clone())).await?.state)
+    /// Returns the state of a Rust actor as the code of `class` writes it.
+    pub(super) async fn upgrade(&self, head: &Head, class: &ActorClass) -> Result<Bytes, Refusal> {
+        let reader = ActorClass { name: class.name.clone(), code: class.code.with_version_of(&head.class.code) };
+        Ok(self.load(&reader, Some(head.state.clone())).await?.state)
     }
 
     /// Runs all calls together. If that fails, it runs them one by one, and one that fails again changes nothing.
@@ -103,7 +112,7 @@ impl Activation {
     ) -> Result<Result<(TurnOutput, Budget)>, Refusal> {
         let timeout = match &class.code {
             ActorCode::Program(program) => Duration::from_millis(program.timeout_ms),
-            ActorCode::Rust { .. } => RUST_TIMEOUT,
+            ActorCode::Rust { .. } | ActorCode::Shipped(_) => RUST_TIMEOUT,
         };
         Ok(self.run_once(class, state, calls, timeout).await?.and_then(|output| {
             let rest = budget.after(&self.name, &output.state, &output.outcomes)?;
@@ -123,11 +132,14 @@ impl Activation {
         let (quick, _running) = (actors.quick_turns.acquire().await, actors.running_turns.acquire().await);
         let (name, now_ms) = (self.name.clone(), actors.ports.clock.wall_ms());
         let input = TurnInput { name, class: class.clone(), state, now_ms, calls: calls.to_vec() };
+        let peer = || format!("{} ({})", actors.info().name, actors.me.short());
         let run = pin!(async {
             match (&class.code, actors.runner.get().and_then(Option::as_ref)) {
                 (ActorCode::Program(program), _) => actors.run_actor_program(program, input).await,
+                (ActorCode::Shipped(code), _) => {
+                    Box::pin(actors.run_shipped(code, input)).await.map_err(|error| name_peer_in(error, &peer()))
+                }
                 (ActorCode::Rust { .. }, Some(runner)) => {
-                    let peer = || format!("{} ({})", actors.info().name, actors.me.short());
                     runner.run(input).await.map_err(|error| name_peer_in(error, &peer()))
                 }
                 (ActorCode::Rust { .. }, None) => Err(actors.not_ready("it has no actors of its own")),

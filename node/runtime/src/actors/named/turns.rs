@@ -54,13 +54,14 @@ impl Activation {
             };
             requests.remove(at).answer(answer);
         }
+        self.adopt_newer_code(requests).await?;
         self.run_calls(requests, is_fresh).await
     }
 
     fn mismatch(&self, request: &ActorRequest) -> Option<Error> {
         let Some(stored) = &self.stored else { return Some(no_actor(&self.name)) };
         let (class, language) = (&stored.head.class, |is_rust| if is_rust { "Rust" } else { "Python" });
-        let is_rust = matches!(class.code, ActorCode::Rust { .. });
+        let is_rust = class.code.is_rust();
         (class.name != request.class || is_rust != request.is_rust).then(|| {
             let (has, wanted) = (language(is_rust), language(request.is_rust));
             let what = format!("the actor '{}' is a {has} {}, not a {wanted} {}", self.name, class.name, request.class);
@@ -71,6 +72,10 @@ impl Activation {
     /// Returns the answer to the request if that has made no actor.
     async fn create(&mut self, waiting: &Waiting) -> Result<Option<HostAnswer>, Interruption> {
         let Some(Creation { class, arguments }) = waiting.request.creation.clone() else { return Ok(None) };
+        let _pin = match Box::pin(self.actors.pin_code_of(&waiting.request)).await {
+            Err(refusal @ Refusal::Unfit(_)) => return Ok(Some(Err(refusal))),
+            pin => pin?,
+        };
         let class = match self.fit_class(&class).await {
             Ok(class) => class,
             Err(Interruption::Refused(refusal @ (Refusal::Rejected(_) | Refusal::Unfit(_)))) => {
@@ -133,7 +138,7 @@ impl Activation {
         let TurnOutput { state, outcomes } = if turn.calls().is_empty() {
             TurnOutput { state: head.state.clone(), outcomes: Vec::new() }
         } else {
-            let state = if class == stored_class { head.state.clone() } else { self.upgrade(head).await? };
+            let state = if class == stored_class { head.state.clone() } else { self.upgrade(head, &class).await? };
             turn.replace_class(class.clone());
             self.run_code(&turn, &class, Some(state)).await?
         };
@@ -153,7 +158,7 @@ impl Activation {
     }
 
     /// Writes the next head. Without one, checks that the present one is still stored.
-    async fn commit(&mut self, next: Option<Head>, is_fresh: bool) -> Result<(), Interruption> {
+    pub(super) async fn commit(&mut self, next: Option<Head>, is_fresh: bool) -> Result<(), Interruption> {
         let Some(mut next) = next else {
             return match &self.stored {
                 Some(stored) if !is_fresh && !self.actors.is_current(&self.name, stored).await? => {
@@ -211,6 +216,7 @@ impl Activation {
         let head = self.stored.as_ref().map(|stored| &stored.head);
         let digest = match head.map(|head| &head.class.code) {
             Some(ActorCode::Program(program)) if tells_digest => Some(program.digest.clone()),
+            Some(ActorCode::Shipped(code)) if tells_digest => Some(code.build.clone()),
             _ => None,
         };
         ActorAnswer { version: head.map(|head| head.version), digest, replies }

@@ -9,6 +9,7 @@ use futures::{StreamExt, stream};
 use shoal_cluster::common::background;
 use shoal_types::{Caller, ObjectEntry, PeerId, Result};
 
+use super::code_collection::SWEEP_EVERY;
 use super::records::{MARKERS, read_marker};
 use super::{ActorRunner, NamedActors, Refusal};
 
@@ -36,6 +37,7 @@ impl NamedActors {
 
     async fn run_waker(self: Arc<Self>) {
         let (mut known, mut due, mut pause) = (Vec::new(), Duration::ZERO, SETTLE);
+        let mut code_sweep_due = self.ports.clock.now() + SWEEP_EVERY;
         loop {
             let (seen, now, live) = (self.members.version(), self.ports.clock.now(), self.incarnations());
             if std::mem::replace(&mut known, live) != known {
@@ -44,6 +46,10 @@ impl NamedActors {
             if now < due {
                 select(pin!(self.members.after(seen)), self.ports.clock.sleep(due - now)).await;
                 continue;
+            }
+            if now >= code_sweep_due && self.jobs.capabilities.has_engine() && self.jobs.is_sweeper() {
+                code_sweep_due = now + SWEEP_EVERY;
+                self.spawn("actor code sweep", self.clone().sweep_code());
             }
             let is_done = !self.jobs.is_sweeper()
                 || background::record_round(self.wake_due().await).is_ok_and(|are_awake| are_awake);
@@ -85,7 +91,9 @@ impl NamedActors {
         {
             self.remove_marker(&request.name, marker).await;
         }
-        if self.jobs.capabilities.peers_with(&request.capability()).is_empty() {
+        if self.jobs.capabilities.peers_with(&request.capability(false)).is_empty()
+            && !self.has_only_shipped_code(&request).await
+        {
             return false;
         }
         // A long turn must not hold up the scan, so the request goes on without it.

@@ -9,7 +9,7 @@ use shoal_ports::BoxFuture;
 use shoal_types::{BucketName, Error, Result};
 
 use super::Peer;
-use crate::actors::named::{ActorAnswer, ActorRequest, ActorRunner, ActorWork, NamedActorPage};
+use crate::actors::named::{ActorAnswer, ActorRequest, ActorRunner, ActorWork, NamedActorPage, ShippedActorRunner};
 
 /// The calls of one request, and the texts of a class.
 const REQUEST_BYTES_MAX: usize = 17 << 20;
@@ -22,6 +22,12 @@ impl Peer {
         self.services.named_actors.host_named_actors(runner);
     }
 
+    /// Lets this peer host the actors of shipped programs. Call it before [`Peer::host_named_actors`].
+    #[doc(hidden)]
+    pub fn host_shipped_actors(&self, runner: Arc<dyn ShippedActorRunner>) {
+        self.services.named_actors.host_shipped_actors(runner);
+    }
+
     /// Brings calls to a named actor, wherever it is hosted. After an error that may pass, send them again as they were.
     #[doc(hidden)]
     pub fn ask_named_actor(&self, mut request: ActorRequest) -> BoxFuture<'_, Result<ActorAnswer>> {
@@ -30,9 +36,13 @@ impl Peer {
             self.check_actor_rights("call an actor", name.as_str())?;
             let program = request.creation.as_ref().and_then(|creation| match &creation.class.code {
                 ActorCode::Program(program) => Some(program.as_ref()),
-                ActorCode::Rust { .. } => None,
+                ActorCode::Rust { .. } | ActorCode::Shipped(_) => None,
             });
             program.map_or(Ok(()), |program| self.check_program(program))?;
+            if request.files.is_some() {
+                // The files name chunks by their hashes, whichever buckets those belong to.
+                self.check_admin("ship the code of an actor")?;
+            }
             if request.bytes() > REQUEST_BYTES_MAX || request.class.len() > CLASS_BYTES_MAX {
                 return Err(Error::invalid(
                     "a call of an actor may have 16 MiB",

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use shoal_gateway::Client;
 use shoal_runtime::{BackupRecord, RestoredStream};
-use shoal_types::{Live, LiveKind, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterSpan, wire};
+use shoal_types::{BucketName, Live, LiveKind, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterSpan, wire};
 
 use super::persistently;
 use crate::failure::Failure;
@@ -18,6 +18,7 @@ use crate::interrupt::say;
 const ROUNDS: u32 = 3;
 
 pub(super) const LOG: &str = "/_delta_log/";
+pub(super) const ACTOR_CODE: &str = "actor-code/";
 const LAST_CHECKPOINT: &str = "/_delta_log/_last_checkpoint";
 
 /// The values of names.
@@ -85,6 +86,11 @@ pub(super) async fn capture(mesh: &impl Registers) -> Result<Vec<BackupRecord>, 
         if !has_vanished {
             break;
         }
+    }
+    // An actor may have taken new code after the listing had passed the folder of code.
+    let actors = format!("{}/actors/", BucketName::SYSTEM);
+    if names.range(actors.clone()..).next().is_some_and(|(name, _)| name.starts_with(&actors)) {
+        names.extend(list_names(mesh, &format!("{}/{ACTOR_CODE}", BucketName::SYSTEM)).await?);
     }
     let mut records = Vec::with_capacity(names.len());
     for (name, value) in names {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use shoal_runtime::{BackupRecord, RecordClass, RestoredStream};
 use shoal_types::{BucketName, Caller, Format, Live, LiveKind, NameValue, ObjectName, RegisterKey, wire};
 
-use super::capture::{LOG, Unit, inputs_first, live_of};
+use super::capture::{ACTOR_CODE, LOG, Unit, inputs_first, live_of};
 use crate::failure::Failure;
 
 /// What the user has asked for.
@@ -35,6 +35,8 @@ pub(crate) struct RestorePlan {
 enum Step {
     Buckets,
     Files,
+    /// The executables of actors would be collected if they came before the actors.
+    ShippedCode,
     Logs,
     Secrets,
     Stream(usize),
@@ -90,6 +92,7 @@ impl Selection {
                 (Some(RecordClass::Secret), _) => Step::Secrets,
                 (Some(RecordClass::Setting), _) => Step::Limits,
                 _ if record.name().is_some_and(|name| name.as_str().contains(LOG)) => Step::Logs,
+                _ if record.name().is_some_and(is_shipped_code) => Step::ShippedCode,
                 _ => Step::Files,
             };
             if let RegisterKey::Object(name) | RegisterKey::Version(name, _) = &mut record.key {
@@ -141,6 +144,11 @@ impl Selection {
         *name = new;
         Ok(())
     }
+}
+
+fn is_shipped_code(name: &ObjectName) -> bool {
+    let file = name.key().strip_prefix(ACTOR_CODE);
+    name.bucket() == BucketName::SYSTEM && file.is_some_and(|file| file.contains("/rust-"))
 }
 
 /// The place of each stream in an order in which it follows its inputs.

@@ -1,0 +1,128 @@
+//! Stores the executables of shipped actors durably.
+//!
+//! A code record lists the chunks that the program has already uploaded, followed by one chunk that describes them.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use bytes::BytesMut;
+use futures::TryStreamExt;
+use shoal_actor::{ShippedCode, ShippedFiles};
+use shoal_cluster::common::lock;
+use shoal_messages::Shipment;
+use shoal_objects::chunks::temporary;
+use shoal_objects::gc::holds::Hold;
+use shoal_objects::objects::quota::ACTOR_CODE;
+use shoal_types::{Error, Etag, Format, Manifest, ObjectName, Result};
+
+use super::NamedActors;
+
+/// Separates the bucket from the id in the name of a record. The ids of Python code cannot contain it.
+const SEPARATOR: &str = "/rust-";
+
+/// The shortest life of a pin. Actors that take the same code meanwhile share one write of its record.
+pub(super) const PIN_TIME: Duration = Duration::from_secs(4);
+
+/// The descriptions that a peer caches.
+const SHIPMENTS_MAX: usize = 256;
+
+/// What a peer knows of code records.
+#[derive(Default)]
+pub(super) struct CodeRecords {
+    shipments: Mutex<BTreeMap<String, Arc<Shipment>>>,
+    pins: tokio::sync::Mutex<BTreeMap<ObjectName, Weak<Hold>>>,
+}
+
+impl NamedActors {
+    /// Writes or renews a code record, and protects it from collection until the result is dropped.
+    ///
+    /// The hold stops collections that start later. The new ETag stops those that are under way.
+    pub(super) async fn pin_code(
+        self: &Arc<Self>,
+        bucket: &str,
+        code: &ShippedCode,
+        files: Option<&ShippedFiles>,
+    ) -> Result<Arc<Hold>> {
+        let name = record_name(bucket, code)?;
+        let mut pins = self.code_records.pins.lock().await;
+        if let Some(pin) = pins.get(&name).and_then(Weak::upgrade) {
+            return Ok(pin);
+        }
+        let stored = self.metadata.read(&name).await?;
+        let is_new = stored.is_none();
+        let (chunks, hold) = match (stored, files) {
+            (Some(Manifest { chunks, .. }), _) => {
+                let hold = self.gc.holds.hold(chunks.iter().map(|chunk| chunk.id).collect());
+                (chunks, hold)
+            }
+            (None, Some(files)) => {
+                let (description, hold) = self.gc.put_temporary(files.description.clone()).await?;
+                (files.chunks.iter().cloned().chain([description]).collect(), hold)
+            }
+            (None, None) => return Err(missing(code)),
+        };
+        let record = Manifest {
+            bytes: chunks.iter().map(|chunk| u64::from(chunk.bytes)).sum(),
+            etag: Etag(format!("{:016x}", self.random())),
+            md5: None,
+            format: Format::Bytes,
+            modified_ms: self.ports.clock.wall_ms(),
+            chunks,
+            inline: None,
+            reading: None,
+        };
+        let _charge = if is_new { self.objects.charge(&name, false, record.bytes).await? } else { None };
+        self.objects.name(&name, &record).await?;
+
+        let pin = Arc::new(hold);
+        pins.retain(|_, pin| pin.strong_count() > 0);
+        pins.insert(name, Arc::downgrade(&pin));
+        let shared = pin.clone();
+        let expiry = self.ports.clock.sleep(PIN_TIME);
+        self.spawn("actor code pin", async move {
+            expiry.await;
+            drop(shared);
+        });
+        // The code may turn out to be unfit, so that no head ever names it.
+        self.collect_code_soon(bucket);
+        Ok(pin)
+    }
+
+    pub(super) async fn read_shipment(&self, bucket: &str, code: &ShippedCode) -> Result<Arc<Shipment>> {
+        if let Some(known) = lock(&self.code_records.shipments).get(&code.record) {
+            return Ok(known.clone());
+        }
+        let record = self.metadata.read(&record_name(bucket, code)?).await?.ok_or_else(|| missing(code))?;
+        let range = record.offsets().last().map(|(offset, chunk)| (offset, u64::from(chunk.bytes)));
+        let chunk = self.objects.read(&record, range).try_collect::<BytesMut>().await?.freeze();
+        let shipment: Arc<Shipment> = serde_json::from_slice(&temporary::content_of(&chunk)?).map_err(|error| {
+            Error::invalid(format!("the description of the build {} cannot be read: {error}", code.build), REBUILD)
+        })?;
+        let mut known = lock(&self.code_records.shipments);
+        if known.len() >= SHIPMENTS_MAX {
+            known.clear();
+        }
+        known.insert(code.record.clone(), shipment.clone());
+        Ok(shipment)
+    }
+}
+
+const REBUILD: &str = "rebuild the program and call the actor, which then takes that build";
+
+fn missing(code: &ShippedCode) -> Error {
+    Error::not_found(format!("the mesh does not have the executable of the build {}", code.build), REBUILD)
+}
+
+fn record_name(bucket: &str, code: &ShippedCode) -> Result<ObjectName> {
+    ObjectName::system(&format!("{}{}", records_prefix(bucket), code.record))
+}
+
+pub(super) fn records_prefix(bucket: &str) -> String {
+    format!("{ACTOR_CODE}{bucket}{SEPARATOR}")
+}
+
+/// Returns the bucket and the id of a code record, or `None` for any other name.
+pub(super) fn parse_record_name(name: &ObjectName) -> Option<(&str, &str)> {
+    name.key().strip_prefix(ACTOR_CODE)?.split_once(SEPARATOR)
+}
