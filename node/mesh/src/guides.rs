@@ -9,5 +9,8 @@ mod iteration {}
 #[doc = include_str!("../../../docs/guides/rust/pipelines.md")]
 mod pipelines {}
 
+#[doc = include_str!("../../../docs/guides/rust/shipping.md")]
+mod shipping {}
+
 #[doc = include_str!("../../../docs/guides/rust/tasks.md")]
 mod tasks {}
