@@ -43,6 +43,7 @@ mod interrupted;
 mod jobs;
 mod keys;
 mod layering;
+mod library_mesh;
 mod live;
 mod log;
 mod machines;

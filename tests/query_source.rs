@@ -37,7 +37,7 @@ fn a_query_gives_a_pipeline_its_exact_rows_and_leaves_no_files() {
 
     let sql = "SELECT 9223372036854775807 AS big, 1::DOUBLE / 3 AS third, '-inf'::DOUBLE AS low, \
                '12345678901234567890.120'::DECIMAL(38, 3) AS exact, DATE '2026-01-02' AS day, 'ab'::BYTEA AS bytes, \
-               [1, NULL] AS list, {a: true} AS nested;";
+               [1, NULL] AS list, {a: true} AS nested; -- a comment";
     let wanted = Types {
         big: i64::MAX,
         third: 1.0 / 3.0,

@@ -7,6 +7,7 @@ mod comparison;
 mod inputs;
 mod large_join;
 mod measurement;
+mod model;
 mod on_rayon;
 mod on_shoal;
 mod rounds;
@@ -24,7 +25,7 @@ const USAGE: &str = "\
 usage: pipelines-benchmark [--renoir PROGRAM] [--join-mb MB] [PART]...
 
   PART              word-count, join, k-means, page-rank, dense-page-rank, or compare for these five;
-                    rounds; large-join. The default is all of them.
+                    rounds; model; large-join. The default is all of them.
   --renoir PROGRAM  Renoir's side, which examples/pipelines/benchmark/run builds
   --join-mb MB      the size of the large join, 4000 by default. TMPDIR needs three times as much room.
 
@@ -65,7 +66,7 @@ fn run() -> Result<()> {
             "--join-mb" => {
                 join_mb = value()?.parse().map(NonZeroU32::get).map_err(|_| "--join-mb needs a positive integer")?;
             }
-            "compare" | "rounds" | "large-join" => parts.push(argument),
+            "compare" | "rounds" | "model" | "large-join" => parts.push(argument),
             part if WORKLOADS.iter().any(|(name, _)| *name == part) => parts.push(argument),
             _ => return Err(format!("unknown argument '{argument}'\n{USAGE}").into()),
         }
@@ -80,6 +81,9 @@ fn run() -> Result<()> {
     }
     if wants("rounds") {
         rounds::report()?;
+    }
+    if wants("model") {
+        model::report()?;
     }
     if wants("large-join") {
         large_join::report(join_mb.into())?;

@@ -8,17 +8,21 @@ use shoal_mesh::{Broadcast, Cached, Dataset, Mesh, MeshBuilder, Pipeline, Source
 use crate::inputs::INPUTS;
 use crate::measurement::{self, Answer, Result};
 use crate::workloads::*;
-use crate::{large_join, rounds};
+use crate::{large_join, model, rounds};
 
 type Links = (u64, Vec<u64>);
 type Rank = (u64, f64);
 type DenseRound = (Cached<Links>, Broadcast<Vec<f64>>);
+
+/// One for each core, as on rayon and Renoir, because every further partition has a large accumulator to merge.
+const PAGE_PARTITIONS: u32 = 2;
 
 const WORD_COUNT: Pipeline<(), (String, u64)> = Pipeline::new("word-count");
 const JOIN: Pipeline<(), (String, u64)> = Pipeline::new("join");
 const ALL_POINTS: Pipeline<(), Point> = Pipeline::new("points");
 const CLUSTER_SUMS: Pipeline<(Cached<Point>, Vec<Point>), ClusterSums> = Pipeline::new("cluster-sums");
 const LINKS: Pipeline<(), Links> = Pipeline::new("links");
+const LINKS_BY_PAGE: Pipeline<(), Links> = Pipeline::new("links-by-page");
 const NEXT_RANKS: Pipeline<(Cached<Links>, Option<Cached<Rank>>), Rank> = Pipeline::new("next-ranks");
 const RANK_SUMS: Pipeline<DenseRound, RankSums> = Pipeline::new("rank-sums");
 
@@ -35,6 +39,8 @@ pub(crate) enum Request {
     WaitForPeers(usize),
     PutInputs,
     Rounds,
+    BroadcastModel,
+    CountDecodes,
     PutLargeInputs {
         rows: u64,
     },
@@ -60,12 +66,13 @@ pub(crate) fn serve(data: &Path) -> Result<()> {
 }
 
 fn tasks() -> Tasks {
-    large_join::register(rounds::register(Tasks::new()))
+    large_join::register(rounds::register(model::register(Tasks::new())))
         .pipeline(WORD_COUNT, word_count)
         .pipeline(JOIN, join)
         .pipeline(ALL_POINTS, |from, ()| from.partitions(PARTS as u32).range(0..POINTS).map(point))
         .pipeline(CLUSTER_SUMS, cluster_sums)
-        .pipeline(LINKS, |from, ()| from.partitions(PARTS as u32).range(0..PAGES).map(page_links))
+        .pipeline(LINKS, links)
+        .pipeline(LINKS_BY_PAGE, |from, ()| links(from, ()).partition_by_key())
         .pipeline(NEXT_RANKS, next_ranks)
         .pipeline(RANK_SUMS, rank_sums)
 }
@@ -80,6 +87,8 @@ async fn answer(mesh: &Mesh, request: Request, data: &Path) -> Result<Answer> {
             Ok(Answer::Nothing)
         }
         Request::Rounds => rounds::run(mesh).await,
+        Request::BroadcastModel => model::run(mesh).await,
+        Request::CountDecodes => Ok(model::count_decodes()),
         Request::PutLargeInputs { rows } => large_join::put_inputs(mesh, data, rows).await.map(|()| Answer::Nothing),
         Request::LargeJoin { rows } => large_join::run(mesh, rows).await,
         Request::Workload(Workload::WordCount) => Ok(Answer::Totals(mesh.run(WORD_COUNT, ()).await?)),
@@ -122,8 +131,12 @@ fn cluster_sums(from: &Sources, (points, centroids): (Cached<Point>, Vec<Point>)
         .reduce(ClusterSums::merge)
 }
 
+fn links(from: &Sources, (): ()) -> Dataset<Links> {
+    from.partitions(PAGE_PARTITIONS).range(0..PAGES).map(page_links)
+}
+
 async fn page_rank(mesh: &Mesh) -> Result<Answer> {
-    let links = mesh.cache(LINKS, ()).await?;
+    let links = mesh.cache(LINKS_BY_PAGE, ()).await?;
     let mut ranks = None;
     for _ in 1..PAGE_RANK_ROUNDS {
         ranks = Some(mesh.cache(NEXT_RANKS, (links.clone(), ranks)).await?);
@@ -134,7 +147,7 @@ async fn page_rank(mesh: &Mesh) -> Result<Answer> {
 fn next_ranks(from: &Sources, (links, ranks): (Cached<Links>, Option<Cached<Rank>>)) -> Dataset<Rank> {
     let ranks = match ranks {
         Some(ranks) => from.cached(&ranks),
-        None => from.partitions(PARTS as u32).range(0..PAGES).map(|page| (page, FIRST_RANK)),
+        None => from.partitions(PAGE_PARTITIONS).range(0..PAGES).map(|page| (page, FIRST_RANK)),
     };
     from.cached(&links)
         .join(ranks)

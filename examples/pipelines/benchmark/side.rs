@@ -51,6 +51,12 @@ impl Side {
         Ok(measurement)
     }
 
+    /// Runs a request on each process in turn.
+    pub(crate) fn ask_all(&mut self, request: impl Serialize) -> Result<Vec<Measurement>> {
+        let processes = [&mut self.driver].into_iter().chain(&mut self.others);
+        processes.map(|process| Ok(serde_json::from_str(&process.ask(&request)?)?)).collect()
+    }
+
     /// The peak resident memory of each process since its start.
     pub(crate) fn peak_resident_mib(&self) -> Result<Vec<u64>> {
         let peak = |process: &Process| {

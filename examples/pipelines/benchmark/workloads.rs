@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-/// The number of files of each input, and of partitions of each generated dataset.
+/// The number of files of each input, and of partitions of the points.
 pub(crate) const PARTS: u64 = 8;
 
 pub(crate) const POINTS: u64 = 400_000;

@@ -1,7 +1,7 @@
 //! The headers of all kinds of flows, and the messages that follow them.
 
 use shoal_actor::{Batch, Creation, Delivery, Replies};
-use shoal_messages::{Call, FlowKind, OrdersHeader, OutputPartsHeader, TaskOrder, ValueRequest};
+use shoal_messages::{AdminRequest, Call, FlowKind, OrdersHeader, OutputPartsHeader, TaskOrder, ValueRequest};
 use shoal_types::{
     Error, FlowHeader, FragmentId, JobId, JobTerms, OutputId, PeerId, RequestId, StageId, TaskId, TaskSpec, TaskTerms,
     wire,
@@ -28,6 +28,7 @@ pub(crate) fn headers() -> Vec<Vec<u8>> {
     let orders = OrdersHeader { terms: TaskTerms::default(), job_terms: JobTerms::default(), first: task() };
     let kinds = [
         FlowKind::Call(Call::Echo { padding: " ".into() }),
+        FlowKind::Call(Call::Admin { request: AdminRequest::Metrics }),
         FlowKind::Orders(Box::new(orders)),
         FlowKind::OutputParts(OutputPartsHeader { parts: vec![(task().output, 3)] }),
         FlowKind::NamedActor,

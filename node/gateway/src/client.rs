@@ -121,6 +121,13 @@ impl Client {
         self.fetch(Method::GET, self.url(&["loops"])).await
     }
 
+    /// Like [`Client::background_loops`], for the member with this name or id.
+    pub async fn background_loops_of(&self, member: &str) -> Result<Vec<crate::view::LoopView>> {
+        let mut url = self.url(&["loops"]);
+        url.query_pairs_mut().append_pair("member", member);
+        self.fetch(Method::GET, url).await
+    }
+
     /// What each peer uses of its machine, and how many links it has.
     pub async fn usage(&self) -> Result<Vec<UsageView>> {
         self.fetch(Method::GET, self.url(&["usage"])).await

@@ -26,8 +26,8 @@ pub async fn wait_until_joined(peer: &Peer, invite: Option<&Invite>, knows_mesh:
         let addresses = invite.map(|invite| format!(" at {}", invite.addresses.join(", "))).unwrap_or_default();
         let cause = if notices.is_empty() { String::new() } else { format!(": {notices}") };
         let what = format!("the mesh{addresses} was not joined within {} s{cause}", JOIN_TIME_MAX.as_secs());
-        let hint =
-            "see 'shoal status' at one of its peers: a mesh takes a member in only while most of its own are alive";
+        let hint = "a mesh admits a member only while most of its own are alive; see 'shoal status' at one of its peers, \
+                    or at a guest: shoal up -d --guest --invite";
         return Err(Error::invalid(what, hint));
     }
     wait_until(peer, LINK_TIME_MAX, || is_linked_to_all(peer)).await.map(drop)

@@ -10,13 +10,14 @@
 //! does not know is `Unknown`.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, InputPin, JobId, JobOptions, OutputId, PeerId, Response, Result, wire};
+use shoal_types::{Error, Fitness, InputPin, JobId, JobOptions, OutputId, PeerId, Response, Result, wire};
 
-use crate::{Capabilities, HostPlatform, PromiseHistory, PromiseMark};
+use crate::{AdminReply, AdminRequest, Capabilities, HostPlatform, PromiseHistory, PromiseMark, Shipment};
 
 /// The first byte. Released frames begin with their version, and those of relays with another letter.
 const MARKER: u8 = b'M';
@@ -54,6 +55,10 @@ pub enum Call {
     QuerySource { owner: JobId, sql: String, options: JobOptions },
     /// Asks for the receiver's operating system, processor and C library.
     Platform,
+    /// Asks whether the receiver can run shipped code. It fetches and starts the executable to find out.
+    ShipmentFitness { shipment: Arc<Shipment> },
+    /// An operator's request. It is sent as the header of a flow, because it may take long and report progress.
+    Admin { request: AdminRequest },
     /// A call of a later release.
     #[serde(other)]
     Unknown,
@@ -96,6 +101,12 @@ pub enum Reply {
     },
     Platform {
         platform: HostPlatform,
+    },
+    ShipmentFitness {
+        fitness: Fitness,
+    },
+    Admin {
+        reply: AdminReply,
     },
     /// The receiver does not know the call, or the caller does not know the reply.
     #[serde(other)]

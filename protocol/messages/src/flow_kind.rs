@@ -62,7 +62,7 @@ impl FlowKind {
     pub fn class(&self) -> FlowClass {
         match self {
             Self::Header(header) => class_of(header),
-            Self::Orders(_) | Self::NamedActor => FlowClass::LongRequest,
+            Self::Orders(_) | Self::NamedActor | Self::Call(Call::Admin { .. }) => FlowClass::LongRequest,
             Self::Call(_) | Self::OutputParts(_) | Self::Value => FlowClass::Data,
         }
     }

@@ -6,6 +6,7 @@ mod collecting;
 mod collecting_now;
 mod copies;
 mod crowd;
+mod delegation;
 mod disaster;
 mod diverged;
 mod guests;

@@ -3,6 +3,7 @@
 //! Each pipeline applies every operator once, to random earlier datasets, which yields forks and self-joins. All of
 //! its datasets are compared. Operators hold one chunk of rows in memory, so small chunks make them spill.
 
+mod cached;
 mod distributed;
 mod reference;
 mod step;

@@ -7,8 +7,9 @@ use shoal_types::Result;
 
 use crate::caller::AsCaller;
 use crate::lines::{self, Line};
-use crate::query::{NoParameters, QueryString, RouteParameters};
+use crate::query::{QueryString, RouteParameters};
 use crate::reply::ErrorReply;
+use crate::routes::members::MemberQuery;
 use crate::view::{ErrorView, HealthProgressView, HealthView, LoopView};
 
 /// The query of a look at the mesh.
@@ -22,12 +23,16 @@ impl RouteParameters for HealthQuery {
     const USAGE: &'static [&'static str] = &["quick=true"];
 }
 
-/// `GET /v1/loops`: the background loops of this peer.
+/// `GET /v1/loops?member=`: the background loops of this peer, or of another.
 pub(crate) async fn loops(
-    _: QueryString<NoParameters>,
+    QueryString(query): QueryString<MemberQuery>,
     AsCaller(peer): AsCaller,
 ) -> Result<Json<Vec<LoopView>>, ErrorReply> {
     peer.caller().check_admin("see the background loops")?;
+    let member = query.resolve(&peer).await?;
+    if member != peer.id() {
+        return Ok(Json(peer.metrics_of(member).await?.loops.into_iter().map(LoopView::of_report).collect()));
+    }
     Ok(Json(peer.background_loops().into_iter().map(LoopView::from).collect()))
 }
 

@@ -1,15 +1,32 @@
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
+use serde::Deserialize;
 use shoal_runtime::Peer;
 use shoal_types::{Error, MemberStatus, PeerId, RoleChange};
 
 use crate::caller::AsCaller;
-use crate::query::{NoParameters, QueryString};
+use crate::query::{NoParameters, QueryString, RouteParameters};
 use crate::reply::ErrorReply;
 
 /// The shortest beginning of an id that names a peer.
 const PREFIX_MIN: usize = 4;
+
+/// The query of a route that describes one peer, by default the one that is asked.
+#[derive(Debug, Deserialize)]
+pub(crate) struct MemberQuery {
+    member: Option<String>,
+}
+
+impl RouteParameters for MemberQuery {
+    const USAGE: &'static [&'static str] = &["member=WHO"];
+}
+
+impl MemberQuery {
+    pub(super) async fn resolve(&self, peer: &Peer) -> Result<PeerId, Error> {
+        resolve(self.member.as_deref().unwrap_or("self"), peer).await
+    }
+}
 
 /// `POST /v1/members/WHO/role`: has a member take another part in keeping the
 /// data. WHO is `self`, a name, or an id or its beginning.
@@ -32,7 +49,7 @@ pub(crate) async fn remove_lost(
     AsCaller(peer): AsCaller,
     Path(who): Path<String>,
 ) -> Result<StatusCode, ErrorReply> {
-    peer.remove_lost(resolve(&who, &peer).await?)?;
+    peer.remove_lost_member(resolve(&who, &peer).await?).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

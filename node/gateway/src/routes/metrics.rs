@@ -1,4 +1,4 @@
-//! `GET /metrics`: this peer for Prometheus. Names and labels stay as they are:
+//! `GET /metrics?member=`: this peer, or another, for Prometheus. Names and labels stay as they are:
 //! dashboards and alert rules are built on them.
 
 mod background;
@@ -9,43 +9,49 @@ use std::sync::Arc;
 use axum::Extension;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use shoal_runtime::{Meters, Peer};
-use shoal_types::{DiskState, Health, PeerCondition, ProcessUsage, Status};
+use shoal_messages::PeerMetrics;
+use shoal_runtime::Meters;
+use shoal_types::{DiskState, Health, PeerCondition, ProcessUsage};
 
 use crate::caller::AsCaller;
 use crate::exposition::{self, Exposition};
-use crate::query::{NoParameters, QueryString};
+use crate::query::QueryString;
 use crate::reply::ErrorReply;
 use crate::requests::{Operation, RequestMeters};
+use crate::routes::members::MemberQuery;
 
 pub(crate) async fn metrics(
-    _: QueryString<NoParameters>,
+    QueryString(query): QueryString<MemberQuery>,
     AsCaller(peer): AsCaller,
     Extension(requests): Extension<Arc<RequestMeters>>,
 ) -> Result<Response, ErrorReply> {
+    let member = query.resolve(&peer).await?;
+    let metrics = peer.metrics_of(member).await?;
+    let meters = Meters::from_snapshot(&metrics.meters);
     let mut out = Exposition::default();
-    mesh(&mut out, &peer.status().await?);
-    storage(&mut out, &peer.condition().await?, peer.meters());
-    work(&mut out, &peer);
-    background::loops(&mut out, &peer.background_loops());
-    streams::streams(&mut out, &peer).await;
-    http(&mut out, &requests);
-    process(&mut out, &peer.process_usage());
+    mesh(&mut out, &metrics);
+    storage(&mut out, &metrics.condition, &meters);
+    work(&mut out, &metrics, &meters);
+    background::loops(&mut out, &metrics.loops);
+    if member == peer.id() {
+        streams::streams(&mut out, &peer).await;
+        http(&mut out, &requests);
+        open_files(&mut out);
+    }
+    process(&mut out, &metrics.process);
     Ok(([(CONTENT_TYPE, exposition::CONTENT_TYPE)], out.finish()).into_response())
 }
 
-fn mesh(out: &mut Exposition, status: &Status) {
-    let version = status.members.iter().find(|member| member.is_self).map_or("", |member| &member.info.version);
+fn mesh(out: &mut Exposition, metrics: &PeerMetrics) {
     out.family("shoal_build_info", "gauge", "The version of this peer; always 1.");
-    out.series("shoal_build_info", &[("version", version)], 1);
+    out.series("shoal_build_info", &[("version", metrics.version.as_str())], 1);
     out.family("shoal_members", "gauge", "Members of the mesh as this peer sees them, itself included.");
     for health in [Health::Alive, Health::Suspected, Health::Dead, Health::Leaving] {
-        let count = status.members.iter().filter(|member| member.health == health).count();
+        let count = metrics.members.get(health.as_str()).copied().unwrap_or(0);
         out.series("shoal_members", &[("state", health.as_str())], count);
     }
-    let layout = status.layout.as_ref();
-    out.gauge("shoal_layout_version", "The layout in force; 0 without one.", layout.map_or(0, |it| it.version));
-    let is_joint = layout.is_some_and(|layout| layout.is_joint());
+    out.gauge("shoal_layout_version", "The layout in force; 0 without one.", metrics.layout_version);
+    let is_joint = metrics.is_layout_joint;
     out.gauge("shoal_layout_joint", "1 while data moves to the owners of a new layout.", u8::from(is_joint));
 }
 
@@ -73,18 +79,16 @@ fn storage(out: &mut Exposition, condition: &PeerCondition, meters: &Meters) {
     out.durations("shoal_chunk_read_seconds", ("from", "peer"), &meters.remote_reads);
 }
 
-fn work(out: &mut Exposition, peer: &Peer) {
-    let gauges = peer.gauges();
-    let gauge = |name: &str| gauges.iter().find(|gauge| gauge.name == name);
-    if let (Some(running), Some(waiting)) = (gauge("running tasks"), gauge("waiting tasks")) {
-        out.gauge("shoal_task_slots", "Tasks that this peer runs at once.", running.bound);
-        out.gauge("shoal_tasks_running", "Tasks that run on this peer.", running.now);
-        out.gauge("shoal_tasks_waiting", "Tasks that wait for a slot of this peer.", waiting.now);
+fn work(out: &mut Exposition, metrics: &PeerMetrics, meters: &Meters) {
+    let gauge = |name: &str| metrics.gauges.get(name).copied();
+    if let (Some((running, slots)), Some((waiting, _))) = (gauge("running tasks"), gauge("waiting tasks")) {
+        out.gauge("shoal_task_slots", "Tasks that this peer runs at once.", slots);
+        out.gauge("shoal_tasks_running", "Tasks that run on this peer.", running);
+        out.gauge("shoal_tasks_waiting", "Tasks that wait for a slot of this peer.", waiting);
     }
-    if let Some(jobs) = gauge("running jobs") {
-        out.gauge("shoal_jobs_running", "Jobs that this peer coordinates now.", jobs.now);
+    if let Some((jobs, _)) = gauge("running jobs") {
+        out.gauge("shoal_jobs_running", "Jobs that this peer coordinates now.", jobs);
     }
-    let meters = peer.meters();
     out.family("shoal_job_seconds", "histogram", "Jobs that this peer coordinated, by how they ended.");
     out.durations("shoal_job_seconds", ("state", "done"), &meters.jobs_done);
     out.durations("shoal_job_seconds", ("state", "failed"), &meters.jobs_failed);
@@ -127,6 +131,9 @@ fn process(out: &mut Exposition, usage: &ProcessUsage) {
     if let Some(bytes) = usage.resident_bytes {
         out.gauge("process_resident_memory_bytes", "Memory in use by the process.", bytes);
     }
+}
+
+fn open_files(out: &mut Exposition) {
     if let Ok(files) = std::fs::read_dir("/proc/self/fd") {
         out.gauge("process_open_fds", "Open files and sockets of the process.", files.count());
     }

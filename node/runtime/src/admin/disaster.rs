@@ -65,14 +65,17 @@ pub enum RecoveryUpdate {
     Report(Box<RecoveryReport>),
 }
 
-type Updates = mpsc::Sender<Result<RecoveryUpdate>>;
+pub(super) type Updates = mpsc::Sender<Result<RecoveryUpdate>>;
 
 impl Services {
     /// Dropping the stream ends a preview. A recovery goes on, since the mesh is frozen until its end.
     pub(crate) fn recover(self: &Arc<Self>, asked: RecoveryCommand) -> BoxStream<'static, Result<RecoveryUpdate>> {
         let (services, (updates, mut received)) = (self.clone(), mpsc::channel(1));
         self.spawn("recover", async move {
-            let report = services.run_recovery(asked, &updates).await;
+            let report = match services.is_guest() {
+                true => services.delegate_recovery(asked, &updates).await,
+                false => services.run_recovery(asked, &updates).await,
+            };
             // The client may have gone.
             let _ = updates.send(report.map(|report| RecoveryUpdate::Report(Box::new(report)))).await;
         });
@@ -140,7 +143,8 @@ impl Services {
         };
         Err(Error::invalid(
             format!("{} runs and answers, so it is not given up: {why}", member.name),
-            "see 'shoal status' on its machine; the mesh may be whole there. Stop it if it is to be given up",
+            "see 'shoal status' on its machine, through a guest if it is a Rust program; the mesh may be whole there. \
+             Stop it if it is to be given up",
         ))
     }
 

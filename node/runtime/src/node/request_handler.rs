@@ -179,8 +179,10 @@ impl Services {
                 self.note_disk_report(from, failure.as_deref());
                 Reply::Disk
             }
-            // The router answers the first, which takes time.
-            Call::QuerySource { .. } | Call::Unknown => Reply::Unknown,
+            // It is served only as a flow.
+            Call::Admin { .. } => Reply::Unknown,
+            // The router answers the calls that take time.
+            Call::QuerySource { .. } | Call::ShipmentFitness { .. } | Call::Unknown => Reply::Unknown,
         }
     }
 
@@ -191,9 +193,12 @@ impl Services {
         }
     }
 
-    async fn serve(&self, from: PeerId, header: &Bytes, flow: Flow) -> Result<()> {
+    async fn serve(self: &Arc<Self>, from: PeerId, header: &Bytes, flow: Flow) -> Result<()> {
         match FlowKind::decode(header) {
             Ok(FlowKind::Header(header)) => self.serve_header(from, *header, flow).await,
+            Ok(FlowKind::Call(Call::Admin { request })) => {
+                self.serve_admin_request(from, request, read_end(flow).await?).boxed().await
+            }
             Ok(FlowKind::Call(call)) => {
                 let mut writer = read_end(flow).await?;
                 writer.send(self.reply_to(from, call).encode()?).await?;

@@ -9,6 +9,7 @@ use shoal_gateway::{Client, ClientError};
 use shoal_types::{Error, ObjectName};
 
 use crate::destination::Destination;
+use crate::distinct_names::DistinctNames;
 use crate::failure::Failure;
 use crate::{stdout, transfer};
 
@@ -75,13 +76,15 @@ async fn fetch(
 #[derive(Debug)]
 pub(crate) struct DownloadDir {
     root: PathBuf,
+    names: DistinctNames,
 }
 
 impl DownloadDir {
     /// Creates the directory if it is missing.
     pub(crate) fn new(dir: &Path) -> Result<Self, Failure> {
         let root = fs::create_dir_all(dir).and_then(|()| dir.canonicalize());
-        Ok(Self { root: root.map_err(|error| Failure::file("make the directory", dir, &error))? })
+        let names = DistinctNames::new("copy that file or folder by itself, to another local name");
+        Ok(Self { root: root.map_err(|error| Failure::file("make the directory", dir, &error))?, names })
     }
 
     /// Resolves a relative path inside the directory, and creates its parent directories.
@@ -101,6 +104,8 @@ impl DownloadDir {
                 Err(error) => return Err(Failure::file("make the directory", &dir, &error)),
             }
         }
+        // This may write a probe into the folders, which are now known to lie inside the root.
+        self.names.claim(&self.root, relative)?;
         let place = dir.join(file);
         // A symbolic link is replaced, wherever it points.
         match fs::symlink_metadata(&place) {

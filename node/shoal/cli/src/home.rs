@@ -9,6 +9,7 @@
 //!   DIR/spill/      what does not fit into memory; emptied at every start
 //!   DIR/log         what it logs in the background
 //!   DIR/peer.json   while the peer runs: pid, id, gateway, listen, faces
+//!   DIR/library     if the peer is a Rust program: its pid and addresses
 //!   DIR/neighbours.json  the gateways of its mesh on this machine, if there are several
 //! ```
 
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use rand::Rng;
 use serde::{Deserialize, Serialize};
+use shoal_mesh::host::LibraryFile;
 use shoal_mesh::host::data_dir::{self, DataDir, read_secret};
 use shoal_net::Secret;
 use shoal_types::{Faces, Layout, SecretText};
@@ -116,9 +118,27 @@ impl Home {
 
     /// Makes the invite for the peer that runs here. `None` if it has no address or no secret.
     pub fn invite(&self, peer: &PeerFile) -> Result<Option<String>, Failure> {
-        let Some(secret) = self.stored_secret()?.filter(|_| !peer.listen.is_empty()) else { return Ok(None) };
-        let invite = Invite { addresses: peer.listen.clone(), secret };
+        self.invite_at(&peer.listen)
+    }
+
+    pub(crate) fn invite_at(&self, addresses: &[String]) -> Result<Option<String>, Failure> {
+        let Some(secret) = self.stored_secret()?.filter(|_| !addresses.is_empty()) else { return Ok(None) };
+        let invite = Invite { addresses: addresses.to_vec(), secret };
         invite.to_text().map(Some).map_err(|error| Failure::request(error, ""))
+    }
+
+    /// Describes the peer of this directory if it is a Rust program, which has no gateway.
+    pub(crate) fn library_peer(&self) -> Option<LibraryFile> {
+        LibraryFile::read(&self.dir)
+    }
+
+    /// Explains how to operate the mesh of a [library peer](Self::library_peer).
+    pub(crate) fn guest_hint(&self) -> String {
+        format!(
+            "while it runs, start a guest and give commands --dir GUEST_DIR: \
+             shoal invite --dir {} | shoal up -d --guest --invite - --dir GUEST_DIR",
+            self.dir.display()
+        )
     }
 
     /// Reads the peer's key, or generates it at the first start.
@@ -244,6 +264,7 @@ impl Home {
     pub fn write_peer_file(&self, peer: &PeerFile) -> Result<(), Failure> {
         let text = serde_json::to_vec_pretty(peer)
             .map_err(|error| Failure::request(format!("cannot write peer.json: {error}"), ""))?;
+        LibraryFile::remove(&self.dir);
         write_private(&self.peer_file(), &text)
     }
 

@@ -25,6 +25,7 @@ mod copy_files;
 mod copy_objects;
 mod destination;
 mod directory_walk;
+mod distinct_names;
 mod download;
 #[doc(hidden)]
 pub mod failover;

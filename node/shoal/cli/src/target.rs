@@ -61,11 +61,13 @@ impl Target {
             return Ok(client);
         }
         let home = Home::locate(self.dir.as_deref())?;
+        refuse_library_peer(&home)?;
         match home.read_peer_file() {
             Some(peer) => local_client(&home, &peer.gateway),
             None => Err(Failure::mesh(
                 format!("no peer runs here: there is no '{}'", home.peer_file().display()),
-                "start one with: shoal up, name one with --peer HOST:PORT, or: shoal login https://HOST:PORT",
+                "start one with: shoal up, name one with --peer HOST:PORT, or: shoal login https://HOST:PORT; \
+                 for a mesh of Rust programs, start a guest: shoal up -d --guest --invite",
             )),
         }
     }
@@ -88,6 +90,7 @@ impl Target {
     /// where the same command otherwise changes the mesh. `local_way` says how to ask for those.
     pub fn check_no_stopped_peer(&self, local_way: &str) -> Result<(), Failure> {
         let Some(home) = Home::locate(self.dir.as_deref()).ok().filter(Home::has_identity) else { return Ok(()) };
+        refuse_library_peer(&home)?;
         Err(Failure::mesh(
             format!("the peer in '{}' is down, so nothing was written", home.dir().display()),
             format!("start it with: shoal up -d{}; to write on this machine instead, {local_way}", home.dir_option()),
@@ -115,6 +118,14 @@ impl Target {
 /// Pins a client, unless it has several peers, as that of a login has.
 pub(crate) fn stay_at_peer(client: Client) -> Client {
     if client.addresses().len() > 1 { client } else { client.pinned() }
+}
+
+fn refuse_library_peer(home: &Home) -> Result<(), Failure> {
+    if home.library_peer().is_none() {
+        return Ok(());
+    }
+    let what = format!("the peer in '{}' is a Rust program, which has no gateway", home.dir().display());
+    Err(Failure::mesh(what, home.guest_hint()))
 }
 
 fn local_client(home: &Home, gateway: &str) -> Result<Client, Failure> {

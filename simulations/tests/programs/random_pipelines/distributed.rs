@@ -36,6 +36,7 @@ pub(super) fn apply(step: Step, from: &Sources, earlier: &[Dataset<Row>]) -> Dat
         Take => left().sort().take(step.count()),
         Union => left().union(right()),
         Repartition => left().repartition(step.partitions()),
+        PartitionByKey => left().partition_by_key(),
         Distinct => left().map_values(|value| value % 3).distinct(),
         Sort => left().sort(),
         SortBy => left().sort_by(descending),

@@ -20,6 +20,7 @@ pub(super) fn apply(step: Step, earlier: &[Table]) -> Table {
         Map | TryMap | MapValues | Filter | FilterMap | FlatMap | TryFlatMap | MapPartitions => step.is_ordered,
         Union => step.is_ordered && earlier[step.right].is_ordered,
         Repartition => step.is_ordered && step.partitions() == 1,
+        PartitionByKey => false,
         FlatMapSet | Distinct | ReduceByKey | GroupByKey | MapGroups | Join | LeftJoin | RightJoin | FullJoin => false,
     };
     Table { rows: compute_rows(step, earlier), is_ordered }
@@ -42,7 +43,7 @@ fn compute_rows(step: Step, earlier: &[Table]) -> Vec<Row> {
         Take if step.is_ordered => left().take(step.count()).collect(),
         Take => sorted(left(), |row| *row).take(step.count()).collect(),
         Union => left().chain(earlier[step.right].rows.clone()).collect(),
-        Repartition => left().collect(),
+        Repartition | PartitionByKey => left().collect(),
         Distinct => Vec::from_iter(BTreeSet::from_iter(left().map(|(name, value)| (name, value % 3)))),
         Sort => sorted(left(), |row| *row).collect(),
         SortBy => sorted(left(), |row| Reverse(step.sort_key(row))).collect(),

@@ -37,6 +37,7 @@ operators! {
     OPERATORS: Map, TryMap, MapValues, Filter, FilterMap, FlatMap, FlatMapSet, TryFlatMap, MapPartitions, Fold, Reduce,
         Count, Take, Union, Repartition, Distinct, Sort, SortBy, SortByKey, TopK, TopKBy, TopKByKey, ReduceByKey,
         GroupByKey, MapGroups, Join, LeftJoin, RightJoin, FullJoin;
+    FOR_CACHING: PartitionByKey;
 }
 
 impl Step {

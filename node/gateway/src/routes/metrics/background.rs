@@ -1,15 +1,15 @@
 //! The metrics of a peer's background loops.
 
-use shoal_runtime::LoopStatus;
+use shoal_messages::LoopReport;
 
 use crate::exposition::Exposition;
 
-pub(super) fn loops(out: &mut Exposition, statuses: &[LoopStatus]) {
-    let mut family = |name, kind, help, value: fn(&LoopStatus) -> Option<u64>| {
+pub(super) fn loops(out: &mut Exposition, statuses: &[LoopReport]) {
+    let mut family = |name, kind, help, value: fn(&LoopReport) -> Option<u64>| {
         out.family(name, kind, help);
         for status in statuses {
             if let Some(value) = value(status) {
-                out.series(name, &[("loop", status.name)], value);
+                out.series(name, &[("loop", status.name.as_str())], value);
             }
         }
     };

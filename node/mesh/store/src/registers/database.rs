@@ -332,13 +332,14 @@ pub(super) fn damaged(file: &str, why: &str) -> Error {
     Error::invalid(
         format!("the registers in {file} are damaged and were left as they are: {why}"),
         "check the disk; then move the data directory away, and join as a new peer with what 'shoal invite' prints at \
-         another member: shoal up --invite. The others hold what it held. A mesh of one needs a backup: shoal restore",
+         another member: shoal up --invite, or MeshBuilder::invite in Rust. The others hold what it held. \
+         A mesh of one needs a backup: shoal restore",
     )
 }
 
 fn foreign(what: &str) -> Error {
     Error::invalid(
         format!("the registers in {FILE} are of {what}, this build reads formats {FORMAT_FIRST} to {FORMAT}"),
-        "start the version of Shoal that wrote them, or give another directory with --dir",
+        "start the version of Shoal that wrote them, or give another directory with --dir, or MeshBuilder::dir",
     )
 }

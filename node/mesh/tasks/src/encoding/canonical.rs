@@ -49,6 +49,7 @@ impl<T: Serialize> Serialize for Owned<T> {
 
 macro_rules! forward_values {
     ($($method:ident($($argument:ident: $type:ty),*);)+) => {$(
+        #[inline]
         fn $method(self, $($argument: $type),*) -> Result<S::Ok, S::Error> {
             self.inner.$method($($argument),*)
         }

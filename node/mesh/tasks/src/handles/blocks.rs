@@ -34,6 +34,8 @@ pub(crate) struct Block {
 #[derive(Default, Serialize, Deserialize)]
 pub struct CachedPartition {
     pub(super) blocks: Vec<Block>,
+    /// Whether the rows are the pairs whose keys hash to this partition.
+    pub(crate) is_partitioned_by_key: bool,
     #[serde(skip)]
     pub(crate) lease: Lease,
 }
@@ -84,7 +86,7 @@ impl EncodedRows {
     pub async fn write(&self, store: &HandleStore) -> Result<CachedPartition> {
         let writes: Vec<_> = self.blocks.iter().map(|block| store.write(block.bytes.clone())).collect();
         let written = try_join_all(writes).await?;
-        let mut partition = CachedPartition { blocks: Vec::new(), lease: self.nested.clone() };
+        let mut partition = CachedPartition { lease: self.nested.clone(), ..CachedPartition::default() };
         for (block, (blob, lease)) in self.blocks.iter().zip(written) {
             let stored = StoredValue { blob, measure: block.measure, type_name: self.type_name.clone() };
             partition.blocks.push(Block { stored, rows: block.rows });

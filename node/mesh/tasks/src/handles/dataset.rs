@@ -38,6 +38,7 @@ pub struct Cached<T> {
 pub(crate) struct BlockIndex {
     pub(crate) blocks: Vec<Block>,
     pub(crate) partition_rows: Vec<u64>,
+    pub(crate) is_partitioned_by_key: bool,
 }
 
 impl<T> Cached<T> {
@@ -60,9 +61,10 @@ impl HandleStore {
     /// Takes over the partitions that the tasks of a job have written.
     pub async fn cache_partitions<T>(&self, partitions: Vec<CachedPartition>) -> Result<Cached<T>> {
         let partition_rows = partitions.iter().map(CachedPartition::rows).collect();
+        let is_partitioned_by_key = partitions.iter().all(|partition| partition.is_partitioned_by_key);
         let blocks: Vec<Block> = partitions.into_iter().flat_map(|partition| partition.blocks).collect();
         let lease = self.lease(chunks_of(&blocks)).await?;
-        self.write_index(BlockIndex { blocks, partition_rows }, lease).await
+        self.write_index(BlockIndex { blocks, partition_rows, is_partitioned_by_key }, lease).await
     }
 
     /// Makes a dataset of the rows that this peer has written.
@@ -70,7 +72,8 @@ impl HandleStore {
         let bytes: u64 = written.blocks.iter().map(|block| block.stored.blob.bytes()).sum();
         let partitions = (bytes / SMALL_PARTITION_BYTES).min(SMALL_PARTITIONS_MAX).max(bytes / LARGE_PARTITION_BYTES);
         let partition_rows = even_shares(written.rows(), partitions.min(written.rows()));
-        self.write_index(BlockIndex { blocks: written.blocks.clone(), partition_rows }, written.lease.clone()).await
+        let index = BlockIndex { blocks: written.blocks.clone(), partition_rows, is_partitioned_by_key: false };
+        self.write_index(index, written.lease.clone()).await
     }
 
     /// Reads one block for a driver, without caching it. Returns `None` behind the last block.

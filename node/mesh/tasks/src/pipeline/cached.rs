@@ -10,6 +10,7 @@ use shoal_types::{Error, Result, wire};
 
 use super::context::TaskContext;
 use super::destination::Destination;
+use super::graph::Origin;
 use super::source::{PlanContext, SourcePart, SourceSpec};
 use crate::encoding::decode;
 use crate::handles::{Block, Cached, CachedPartition, EncodedRows, StoredValue, even_shares};
@@ -30,14 +31,6 @@ pub(crate) struct CacheSink;
 /// Some rows of a block.
 type Slice = (Block, Range<usize>);
 
-/// Reads one partition, with one block in memory at a time.
-struct PartitionReader<T> {
-    task: Rc<TaskContext>,
-    slices: std::vec::IntoIter<Slice>,
-    block: Arc<Vec<T>>,
-    positions: Range<usize>,
-}
-
 impl Sources {
     /// The rows of a cached dataset, in their order and with the partitions in which they were cached.
     ///
@@ -45,14 +38,16 @@ impl Sources {
     /// [`Sources::partitions`] the rows are split evenly instead, which needs no shuffle.
     pub fn cached<T: Value + Clone + Sync>(&self, cached: &Cached<T>) -> Dataset<T> {
         let spec = SourceSpec::Cached(CachedSource { index: cached.index.clone() });
-        self.dataset("cached", spec, |task| {
-            let slices = wire::decode::<Vec<Slice>>(&task.part)?.into_iter();
-            Ok(PartitionReader { task: task.clone(), slices, block: Arc::default(), positions: 0..0 })
-        })
+        Dataset::of_parts("cached", Origin::Source { spec, partitions: self.partitions }, Arc::new(read_partition))
     }
 }
 
 impl CachedSource {
+    /// Whether the rows are pairs that were cached in the partitions of their keys.
+    pub(super) async fn is_partitioned_by_key(&self, context: &PlanContext) -> Result<bool> {
+        Ok(context.peer.handles.read_index(&self.index).await?.is_partitioned_by_key)
+    }
+
     pub(crate) async fn plan(&self, context: &PlanContext, partitions: Option<u32>) -> Result<Vec<SourcePart>> {
         let index = context.peer.handles.read_index(&self.index).await?;
         let shares = match partitions {
@@ -85,30 +80,14 @@ impl CachedSource {
     }
 }
 
-impl<T: Value + Clone + Sync> PartitionReader<T> {
-    #[cold]
-    fn next_slice(&mut self) -> Option<Result<T>> {
-        let (block, positions) = self.slices.next()?;
-        self.block = Arc::default();
-        self.block = match block.read_blocking(&self.task.peer.handles) {
-            Ok(rows) => rows,
-            Err(error) => return Some(Err(error)),
-        };
-        self.positions = positions;
-        self.next()
-    }
-}
-
-impl<T: Value + Clone + Sync> Iterator for PartitionReader<T> {
-    type Item = Result<T>;
-
-    #[inline]
-    fn next(&mut self) -> Option<Result<T>> {
-        match self.positions.next() {
-            Some(position) => Some(Ok(self.block[position].clone())),
-            None => self.next_slice(),
-        }
-    }
+/// Reads one partition, with one block in memory at a time.
+fn read_partition<T: Value + Clone + Sync>(task: &Rc<TaskContext>, part: &[u8]) -> Result<Rows<T>> {
+    let store = task.peer.handles.clone();
+    let read = move |(block, positions): Slice| {
+        let rows = block.read_blocking::<T>(&store)?;
+        Ok(positions.map(move |position| rows[position].clone()))
+    };
+    Ok(Rows::flattened(task, wire::decode::<Vec<Slice>>(part)?.into_iter().map(read)))
 }
 
 impl CacheSink {
@@ -124,9 +103,11 @@ impl CacheSink {
         task.peer.keep_for_job(task.id.job, partition.lease)
     }
 
-    pub(crate) fn commit(&self, receipts: Vec<Run>, _: &Rc<TaskContext>, answer: &mut Output) -> Result<()> {
+    pub(crate) fn commit(&self, receipts: Vec<Run>, task: &Rc<TaskContext>, answer: &mut Output) -> Result<()> {
+        let is_partitioned_by_key = wire::decode(&task.part)?;
         for mut reader in receipts.into_iter().map(RunReader::new) {
-            while let Some(partition) = reader.next(decode::<CachedPartition>)? {
+            while let Some(mut partition) = reader.next(decode::<CachedPartition>)? {
+                partition.is_partitioned_by_key = is_partitioned_by_key;
                 answer.push(&partition)?;
             }
         }

@@ -33,7 +33,8 @@ pub struct Dataset<T> {
     branches: Vec<Branch<T>>,
 }
 
-type Open<T> = dyn Fn(&Rc<TaskContext>) -> Result<Rows<T>> + Send + Sync;
+/// Opens the rows of a branch, given the description of a part of its origin.
+pub(super) type Open<T> = dyn Fn(&Rc<TaskContext>, &[u8]) -> Result<Rows<T>> + Send + Sync;
 
 type Operator<T, F, U> = fn(Rows<T>, Arc<F>, &Rc<TaskContext>) -> Rows<U>;
 
@@ -42,6 +43,8 @@ struct Branch<T> {
     origin: Arc<Origin<Arc<Stage>>>,
     title: String,
     depth: usize,
+    /// Whether every operator leaves the keys of pairs as they are.
+    keeps_keys: bool,
     open: Arc<Open<T>>,
 }
 
@@ -62,8 +65,13 @@ impl<T: 'static> Dataset<T> {
         origin: Origin<Arc<Stage>>,
         open: impl Fn(&Rc<TaskContext>) -> Result<Rows<T>> + Send + Sync + 'static,
     ) -> Self {
+        Self::of_parts(title, origin, Arc::new(move |task, _| open(task)))
+    }
+
+    /// A dataset that reads whichever part it is given, so that the tasks of a later stage can open it too.
+    pub(super) fn of_parts(title: &str, origin: Origin<Arc<Stage>>, open: Arc<Open<T>>) -> Self {
         let depth = deeper(origin.inputs().map(|stage| stage.depth).max().unwrap_or(0));
-        Self { branches: vec![Branch { origin: Arc::new(origin), title: title.into(), depth, open: Arc::new(open) }] }
+        Self { branches: vec![Branch { origin: Arc::new(origin), title: title.into(), depth, keeps_keys: true, open }] }
     }
 
     /// A dataset whose tasks each read one bucket of the given stages.
@@ -84,13 +92,29 @@ impl<T: 'static> Dataset<T> {
         function: F,
         apply: Operator<T, F, U>,
     ) -> Dataset<U> {
+        let mut dataset = self.then_keeping_keys(title, function, apply);
+        dataset.branches.iter_mut().for_each(|branch| branch.keeps_keys = false);
+        dataset
+    }
+
+    /// Like [`Dataset::then`], for an operator after which pairs are still partitioned by key if they were before.
+    pub(super) fn then_keeping_keys<U: 'static, F: Send + Sync + 'static>(
+        self,
+        title: &str,
+        function: F,
+        apply: Operator<T, F, U>,
+    ) -> Dataset<U> {
         let function = Arc::new(function);
-        let extend = |Branch { origin, title: before, depth, open }: Branch<T>| {
+        let extend = |Branch { origin, title: before, depth, keeps_keys, open }: Branch<T>| {
             let function = function.clone();
-            let open: Arc<Open<U>> = Arc::new(move |task| Ok(apply(open(task)?, function.clone(), task)));
-            Branch { origin, title: format!("{before}, {title}"), depth: deeper(depth), open }
+            let open: Arc<Open<U>> = Arc::new(move |task, part| Ok(apply(open(task, part)?, function.clone(), task)));
+            Branch { origin, title: format!("{before}, {title}"), depth: deeper(depth), keeps_keys, open }
         };
         Dataset { branches: self.branches.into_iter().map(extend).collect() }
+    }
+
+    pub(super) fn first_branch(&self) -> Arc<Open<T>> {
+        self.branches[0].open.clone()
     }
 
     /// Ends each branch as a stage, whose tasks pass their rows to `write`.
@@ -99,9 +123,16 @@ impl<T: 'static> Dataset<T> {
         write: impl Fn(Rows<T>, &Rc<TaskContext>) -> Result<Finished> + Send + Sync + 'static,
     ) -> Vec<Stage> {
         let write = Arc::new(write);
-        let end = |Branch { origin, title, depth, open }: Branch<T>| {
+        let end = |Branch { origin, title, depth, keeps_keys, open }: Branch<T>| {
             let write = write.clone();
-            Stage { origin, title, depth, splitters: None, run: Box::new(move |task| write(open(task)?, task)) }
+            Stage {
+                origin,
+                title,
+                depth,
+                keeps_keys,
+                splitters: None,
+                run: Box::new(move |task| write(open(task, &task.part)?, task)),
+            }
         };
         self.branches.into_iter().map(end).collect()
     }
@@ -114,10 +145,11 @@ fn deeper(depth: usize) -> usize {
 
 impl<T> Clone for Dataset<T> {
     fn clone(&self) -> Self {
-        let copy = |Branch { origin, title, depth, open }: &Branch<T>| Branch {
+        let copy = |Branch { origin, title, depth, keeps_keys, open }: &Branch<T>| Branch {
             origin: origin.clone(),
             title: title.clone(),
             depth: *depth,
+            keeps_keys: *keeps_keys,
             open: open.clone(),
         };
         Self { branches: self.branches.iter().map(copy).collect() }

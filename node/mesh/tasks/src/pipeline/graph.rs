@@ -37,6 +37,8 @@ pub(crate) struct Stage {
     pub(super) title: String,
     /// The length of the longest chain of operators that ends here.
     pub(super) depth: usize,
+    /// Whether its operators leave the keys of pairs as they are.
+    pub(super) keeps_keys: bool,
     /// The stage that computes the partition boundaries, if this one feeds a sort.
     pub(super) splitters: Option<Arc<Stage>>,
     pub(crate) run: Box<RunTask>,
@@ -60,6 +62,8 @@ pub(crate) enum Origin<S> {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) enum Partitioning {
     BySize,
+    /// By the hash of each pair's key. The count follows from the size, or from an input that is so partitioned.
+    ByKey,
     Exactly(u32),
     /// One partition, which gets a few rows from each task.
     Summary,
@@ -80,6 +84,7 @@ pub(crate) struct Outline {
 pub(crate) struct StageOutline {
     pub(super) origin: usize,
     pub(crate) title: String,
+    pub(super) keeps_keys: bool,
     pub(super) splitters: Option<usize>,
 }
 
@@ -143,7 +148,8 @@ impl Numbering {
         let origin = self.add_origin(&stage.origin);
         let splitters = stage.splitters.as_ref().map(|splitters| self.add_stage(splitters));
         let position = self.graph.stages.len();
-        self.graph.outline.stages.push(StageOutline { origin, title: stage.title.clone(), splitters });
+        let outline = StageOutline { origin, title: stage.title.clone(), keeps_keys: stage.keeps_keys, splitters };
+        self.graph.outline.stages.push(outline);
         self.graph.stages.push(stage.clone());
         self.by_address.insert(address, position);
         position

@@ -1,12 +1,15 @@
 //! Turns the outline of a pipeline into a plan. Partition counts follow from the input, and never from the peers.
 
+mod partitions;
+
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use shoal_types::{Error, JobPlan, Result, StageId, StageInput, StagePlan};
+use shoal_types::{Error, JobPlan, Result, StageId, StageInput, StagePlan, wire};
 
+use self::partitions::{Partitions, empty_parts, is_partitioned_by_key, partition};
 use super::destination::Destination;
-use super::graph::{Origin, Outline, Partitioning};
+use super::graph::Outline;
 use super::source::{PlanContext, SourcePart};
 use super::step::{Action, LARGE_ARGUMENTS_HINT, PipelineInput, PipelineStep, StageOrder};
 use crate::encoding::decode;
@@ -18,25 +21,12 @@ use crate::run::take_record;
 /// The serialized size of the rows that an operator holds in memory, and the input for one partition of a shuffle.
 const WORKING_BYTES: u64 = 8 << 20;
 
-/// A small shuffle gets up to this many partitions of an eighth of that size, so that it keeps several cores busy.
-const SMALL_PARTITIONS_MAX: u64 = 16;
-const PARTITIONS_MAX: u64 = 256;
-
 /// The limits of the scheduler and of a job's record.
 const STAGES_MAX: usize = 1_000;
 const TASKS_MAX: usize = 100_000;
 const PLAN_BYTES_MAX: usize = 96 << 20;
 
 const TITLE_CHARS_MAX: usize = 100;
-
-/// The partitions of a source or a shuffle.
-struct Partitions {
-    parts: Vec<SourcePart>,
-    /// The estimated size of the sources from which the rows are derived.
-    bytes: u64,
-    /// The highest count that the program has requested here or upstream.
-    requested: u32,
-}
 
 /// The stages of a plan so far.
 struct PlanWriter<'a> {
@@ -83,44 +73,6 @@ async fn find_outline(head: &RequestHead, input: &PipelineInput, context: &PlanC
     decode(take_record(&mut &answer[..]).ok_or_else(|| Error::bug("a peer returned no outline of a pipeline"))?)
 }
 
-async fn partition(outline: &Outline, working_bytes: u64, context: &PlanContext) -> Result<Vec<Partitions>> {
-    let mut all: Vec<Partitions> = Vec::new();
-    for origin in &outline.origins {
-        let partitions = match origin {
-            Origin::Source { spec, partitions } => {
-                let parts = spec.plan(context, *partitions).await?;
-                let bytes = parts.iter().map(|part| part.bytes).fold(0, u64::saturating_add);
-                Partitions { parts, bytes, requested: partitions.unwrap_or(1) }
-            }
-            Origin::Shuffle { partitioning, .. } => {
-                let inputs: Vec<_> = origin.inputs().map(|stage| &all[outline.stages[*stage].origin]).collect();
-                partition_shuffle(&inputs, *partitioning, working_bytes)
-            }
-        };
-        all.push(partitions);
-        check_task_count(all.iter().map(|origin| origin.parts.len()).sum())?;
-    }
-    Ok(all)
-}
-
-fn partition_shuffle(inputs: &[&Partitions], partitioning: Partitioning, working_bytes: u64) -> Partitions {
-    let bytes = inputs.iter().map(|input| input.bytes).fold(0, u64::saturating_add);
-    match partitioning {
-        Partitioning::Summary => Partitions { parts: empty_parts(1), bytes: 0, requested: 1 },
-        Partitioning::Exactly(count) => Partitions { parts: empty_parts(count.into()), bytes, requested: count },
-        Partitioning::BySize => {
-            let requested = inputs.iter().map(|input| input.requested).max().unwrap_or(1);
-            let small = (bytes / working_bytes.div_ceil(8)).min(SMALL_PARTITIONS_MAX);
-            let count = bytes.div_ceil(working_bytes).max(small).max(requested.into()).min(PARTITIONS_MAX);
-            Partitions { parts: empty_parts(count), bytes, requested }
-        }
-    }
-}
-
-fn empty_parts(count: u64) -> Vec<SourcePart> {
-    (0..count).map(|_| SourcePart { description: Bytes::new(), chunks: Vec::new(), bytes: 0 }).collect()
-}
-
 fn check_task_count(tasks: usize) -> Result<()> {
     if tasks > TASKS_MAX {
         let what = format!("this pipeline needs more than the {TASKS_MAX} tasks that a job may have");
@@ -142,7 +94,10 @@ impl Planner<'_> {
             first_output += self.writer.stages[id.0 as usize].partitions;
             inputs.push(StageInput::Partitioned(id));
         }
-        self.writer.push("finish", Action::Commit, Sink::Answer, &empty_parts(1), inputs).map(drop)
+        // A cached dataset records how it is partitioned.
+        let description = wire::encode(&is_partitioned_by_key(outputs, self.outline, self.partitions))?;
+        let part = SourcePart { description, chunks: Vec::new(), bytes: 0 };
+        self.writer.push("finish", Action::Commit, Sink::Answer, &[part], inputs).map(drop)
     }
 
     /// Adds a stage after the stages that it reads, unless the plan already has it.
@@ -152,9 +107,10 @@ impl Planner<'_> {
         }
         let outline = &self.outline.stages[stage];
         let origin = &self.outline.origins[outline.origin];
-        let parts = &self.partitions[outline.origin].parts;
+        let Partitions { parts, skipped_stages, .. } = &self.partitions[outline.origin];
+        let is_shuffled = |input: &&usize| !skipped_stages.contains(input);
         let mut inputs = Vec::new();
-        for input in origin.inputs() {
+        for input in origin.inputs().filter(is_shuffled) {
             inputs.push(StageInput::Partitioned(self.add_stage(*input, parts.len() as u32, Sink::NextStage, 0)?));
         }
         // A sort of one partition needs no sample.
@@ -164,7 +120,7 @@ impl Planner<'_> {
         let order = StageOrder {
             stage,
             fingerprint: self.outline.fingerprint,
-            sides: origin.sides().iter().map(Vec::len).collect(),
+            sides: origin.sides().iter().map(|side| side.iter().filter(is_shuffled).count()).collect(),
             first_output,
             working_bytes: self.working_bytes,
         };

@@ -3,6 +3,8 @@
 //! While the job is planned, a peer with the engine copies the query's rows into temporary CSV files. Tasks read those,
 //! so every attempt sees one snapshot. CSV keeps what JSON would lose: NaN, infinity and the digits of decimals.
 
+mod terminator;
+
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, QuerySource, Result};
@@ -41,7 +43,7 @@ impl QuerySpec {
     }
 
     fn copy_statement(&self, folder: &str) -> String {
-        let query = self.sql.trim_end_matches(|letter: char| letter == ';' || letter.is_whitespace());
+        let query = terminator::strip_terminator(&self.sql);
         // Several files are written in parallel, but only one file keeps an order.
         let mut words = query.split(|letter: char| !letter.is_ascii_alphabetic() && letter != '_');
         let file = if words.any(|word| word.eq_ignore_ascii_case("order")) { "rows.csv" } else { "" };

@@ -41,9 +41,8 @@ pub async fn run_nested_job(peer: &Peer, work: JobWork, channel: &Channel) -> Re
     };
     let (head, mut input) = RequestHead::decode(&source)?;
     let values = store_large_values(peer, &mut input).await?;
-    let mut options = JobOptions::default();
     // Deeper tasks come first, so that few wait at a time.
-    options.priority = head.depth.into();
+    let options = JobOptions { priority: head.depth.into(), ..JobOptions::default() };
     let work = TaskRequest::<Bytes> { head, input, results: PhantomData }.to_work()?;
     let answer = peer.submit(work, options, Vec::from_iter(values)).await?;
     let next =

@@ -40,7 +40,8 @@ pub fn refusal(peer: PeerId) -> Error {
             "peer {} was given up as lost by 'shoal recover': its mesh has gone on without it, and its data is outdated",
             peer.short()
         ),
-        "to rejoin as a new member, move its data directory away and start it with an empty one: shoal up --invite. \
+        "to rejoin as a new member, move its data directory away and start it with an empty one: shoal up --invite, \
+         or MeshBuilder::invite in Rust. \
          If that recovery has run in a copy of the mesh, stop the copy, and run: shoal recover --keep-history --dir DIR",
     )
 }

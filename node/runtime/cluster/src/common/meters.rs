@@ -1,5 +1,6 @@
 //! Counts of what a peer has done since it started.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -33,6 +34,10 @@ impl Durations {
     /// Their sum, in seconds.
     pub fn total(&self) -> f64 {
         self.total_us.load(Ordering::Relaxed) as f64 / 1e6
+    }
+
+    fn cells(&self) -> Vec<&AtomicU64> {
+        self.counts.iter().chain([&self.total_us]).collect()
     }
 }
 
@@ -87,6 +92,42 @@ impl Meters {
         self.scanned_local_bytes.add(job.scanned_local_bytes);
         self.scanned_remote_bytes.add(job.scanned_remote_bytes);
         self.exchanged_bytes.add(job.fetched_bytes);
+    }
+
+    /// Returns all values by name, for another peer.
+    #[doc(hidden)]
+    pub fn snapshot(&self) -> BTreeMap<String, Vec<u64>> {
+        let read = |cells: Vec<&AtomicU64>| cells.iter().map(|cell| cell.load(Ordering::Relaxed)).collect();
+        self.cells().into_iter().map(|(name, cells)| (name.to_owned(), read(cells))).collect()
+    }
+
+    /// Restores a [snapshot](Self::snapshot). Meters that it lacks are zero.
+    #[doc(hidden)]
+    pub fn from_snapshot(snapshot: &BTreeMap<String, Vec<u64>>) -> Self {
+        let meters = Self::default();
+        for (name, cells) in meters.cells() {
+            for (cell, value) in cells.iter().zip(snapshot.get(name).into_iter().flatten()) {
+                cell.store(*value, Ordering::Relaxed);
+            }
+        }
+        meters
+    }
+
+    fn cells(&self) -> Vec<(&'static str, Vec<&AtomicU64>)> {
+        vec![
+            ("local_reads", self.local_reads.cells()),
+            ("remote_reads", self.remote_reads.cells()),
+            ("jobs_done", self.jobs_done.cells()),
+            ("jobs_failed", self.jobs_failed.cells()),
+            ("jobs_cancelled", self.jobs_cancelled.cells()),
+            ("restored_replicas", vec![&self.restored_replicas.0]),
+            ("restored_bytes", vec![&self.restored_bytes.0]),
+            ("tasks", vec![&self.tasks.0]),
+            ("task_reruns", vec![&self.task_reruns.0]),
+            ("scanned_local_bytes", vec![&self.scanned_local_bytes.0]),
+            ("scanned_remote_bytes", vec![&self.scanned_remote_bytes.0]),
+            ("exchanged_bytes", vec![&self.exchanged_bytes.0]),
+        ]
     }
 }
 

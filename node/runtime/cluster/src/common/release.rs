@@ -7,6 +7,7 @@ use shoal_types::PeerInfo;
 pub struct Release(u32, u32);
 
 impl Release {
+    pub const ADMIN_REQUESTS: Self = Self(0, 6);
     pub const ATTRIBUTES: Self = Self(0, 3);
     pub const BALANCED_PLACEMENT: Self = Self(0, 6);
     pub const BUCKET_LIMITS: Self = Self(0, 4);

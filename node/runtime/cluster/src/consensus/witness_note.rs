@@ -85,8 +85,9 @@ pub(super) fn refusal(me: PeerId) -> Error {
     Error::invalid(
         ErrorCode::ForgottenPromises.message(&[&me.short()])
             + ": its data directory is a copy or was rolled back, and another member has seen a later state of it",
-        "to join as a new member, delete the file 'identity' in this directory and start again; give a copy a --name \
-         of its own. To restore a whole mesh, stop all members first, and then unpack all copies anew. If this is \
+        "to join as a new member, delete the file 'identity' in this directory and start again; give a copy a name \
+         of its own (--name, or MeshBuilder::name in Rust). \
+         To restore a whole mesh, stop all members first, and then unpack all copies anew. If this is \
          the original and the others are copies, stop those, and run: shoal recover --keep-history --dir DIR",
     )
 }
@@ -100,7 +101,7 @@ pub(super) fn divergence(me: PeerId, member: &str) -> Error {
         ),
         "only one history can go on, without what the other has written since the copy. To keep this one, stop all \
          peers of the other, and start this peer again. To keep the other, move this directory away, and join with \
-         an empty one: shoal up --invite",
+         an empty one: shoal up --invite, or MeshBuilder::invite in Rust",
     )
 }
 

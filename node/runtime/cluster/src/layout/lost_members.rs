@@ -25,7 +25,7 @@ impl Layouts {
             return Err(Error::invalid(format!("peer {} is not dead", peer.short()), hint));
         };
         if !layout.involves(self.me) {
-            let hint = "ask a member, with --peer or on its machine; shoal status lists them";
+            let hint = "run the command on a member or a guest; in Rust, a guest calls Peer::remove_lost_member";
             return Err(Error::invalid("this peer is no member, and has no vote", hint));
         }
         let voters = layout.voters();

@@ -109,7 +109,8 @@ pub fn ready_guest(store: &dyn Store, me: PeerId) -> Result<()> {
     if layout.groups().flatten().any(|member| member.id == me && member.weight > 0) {
         return Err(Error::invalid(
             "this peer keeps data of its mesh, and a guest keeps none",
-            "start it without --guest and hand its data over first: shoal leave; or give the guest another --dir",
+            "start it without --guest and hand its data over first: shoal leave; or give the guest another --dir. \
+             In Rust, these are MeshBuilder::guest, Mesh::leave and MeshBuilder::dir",
         ));
     }
     Ok(())
@@ -137,7 +138,8 @@ pub fn ready_invited(store: &dyn Store, me: PeerId, theirs: MeshId) -> Result<bo
     let (ours, theirs, role) = (ours.mesh.short(), theirs.short(), if is_empty { "is a member" } else { "has data" });
     Err(Error::invalid(
         format!("the invite is to the mesh {theirs}, and this directory {role} of another ({ours})"),
-        "to join, give the peer an empty directory with --dir; to go on in its own mesh, start it without the invite",
+        "to join, give the peer an empty directory with --dir, or MeshBuilder::dir in Rust; to go on in its own mesh, \
+         start it without the invite",
     ))
 }
 

@@ -56,7 +56,10 @@ impl RecoveryPlan {
         let survives =
             |peer: &PeerId| everyone.contains_key(peer) && answers.contains_key(peer) && !given_up.contains(peer);
         if !survives(&me) {
-            return Err(Error::invalid("this peer is no member of the mesh", "run the command on a surviving member"));
+            return Err(Error::invalid(
+                "this peer is no member of the mesh",
+                "run the command on a surviving member, or on a guest",
+            ));
         }
         let lost: Vec<Member> = everyone.values().filter(|it| !survives(&it.id)).map(|it| Member::clone(it)).collect();
         if let Some(peer) = named.into_iter().flatten().find(|peer| survives(peer)) {
@@ -148,7 +151,7 @@ fn layout_of(base: &Layout, survivors: &[&Survivor], version: Option<u64>) -> Re
     let mut members: Vec<Member> = survivors.iter().map(member).collect();
     members.sort_by_key(|member| member.id);
     if members.iter().all(|member| member.weight == 0) {
-        let hint = "restart one with a weight, and run the command again: shoal up --weight 100";
+        let hint = "give one a weight, and run the command again: shoal weight 100 MEMBER --no-wait";
         return Err(Error::invalid("no survivor has a weight, so none could hold data", hint));
     }
     Ok(Layout { mesh: base.mesh, version, members, previous: None, replicas: base.replicas })

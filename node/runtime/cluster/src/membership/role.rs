@@ -75,7 +75,8 @@ impl Membership {
         change.check()?;
         if self.is_guest() {
             if change.weight.is_some() || change.zone.is_some() {
-                let hint = "to make it a member, start it again with: shoal up --forget guest";
+                let hint = "name a member, as in: shoal weight 200 MEMBER; to make the guest a member, restart it with \
+                            shoal up --forget guest, or without MeshBuilder::guest in Rust";
                 return Err(Error::invalid("a guest keeps no data, so it takes no weight and no zone", hint));
             }
             if change.leaves == Some(true) {
@@ -94,7 +95,7 @@ impl Membership {
             if !self.has_successor(&layout) {
                 return Err(Error::invalid(
                     "nobody is there to take over the data of this peer",
-                    "start another peer first; to stop this one and keep its data here: shoal down",
+                    "start another peer first; to stop this one and keep its data here: shoal down, or Mesh::stop in Rust",
                 ));
             }
         }

@@ -102,7 +102,7 @@ impl Services {
             (true, Some(ours)) => format!(
                 "another mesh ({mesh}) with the same secret is reachable, which keeps {replicas} copies of each chunk, \
              and this one {ours}: both hold data, or were started with --replicas, and they stay apart; copy the data \
-             of one over, and start its peers with empty directories and without --replicas"
+             of one over, and start its peers with empty directories and without --replicas or MeshBuilder::replicas"
             ),
             (true, None) => format!(
                 "another mesh ({mesh}) with the same secret is reachable, and both hold data: they stay apart; \

@@ -36,10 +36,14 @@ fn describe(mut ends: [&PeerInfo; 2], relay: &PeerInfo) -> String {
     // The addresses at which a peer listens follow those that it advertises.
     let port = |end: &PeerInfo| Some(format!("{} of {}", end.addresses.last()?.rsplit_once(':')?.1, end.name));
     let ports: Vec<String> = ends.into_iter().filter_map(port).collect();
+    let advertise = match ends.iter().all(|end| end.gateway.is_some()) {
+        true => "--advertise HOST:PORT",
+        false => "--advertise HOST:PORT, or MeshBuilder::advertise in Rust",
+    };
     let remedy = match ports.is_empty() {
         true => "let one of them listen (shoal up --forget no-listen)".into(),
         false => {
-            format!("open TCP port {} (behind a NAT: forward it, and add --advertise HOST:PORT)", ports.join(" or "))
+            format!("open TCP port {} (behind a NAT: forward it, and add {advertise})", ports.join(" or "))
         }
     };
     format!("{} and {} talk through {}; for a direct link, {remedy}", ends[0].name, ends[1].name, relay.name)

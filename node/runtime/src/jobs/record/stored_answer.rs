@@ -73,7 +73,8 @@ impl Jobs {
 pub(crate) fn not_kept(job: JobId) -> Error {
     Error::not_found(
         format!("the answer of job {job} is not kept: it went to its client, or its time has passed"),
-        "a job that is submitted with --detach keeps its answer, for as long as --keep says",
+        "a job that is submitted with --detach keeps its answer, for as long as --keep says; in Rust, use \
+         Submission::detached and keep_for",
     )
 }
 

@@ -1,9 +1,11 @@
 //! What operators see and do.
 
-use futures::StreamExt;
+use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt};
 use shoal_cluster::common::gauge::Gauge;
 use shoal_cluster::common::meters::Meters;
+use shoal_messages::PeerMetrics;
 use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 use shoal_types::{
     ClusterRecoveryStats, Error, MeshSettings, PeerCondition, PeerId, RecoveryStats, Request, Result, RoleChange,
@@ -48,13 +50,25 @@ impl Peer {
     }
 
     /// Removes a dead member from the layout, also if the mesh then bears fewer failures. Returns at once; the layout
-    /// follows. If the member comes back, it joins anew.
+    /// follows. If the member comes back, it joins anew. On a guest, use [`Peer::remove_lost_member`].
     ///
     /// # Errors
     /// [`Error::Invalid`] unless it is dead or stopped; [`Error::NoQuorum`] if only [`Peer::recover`] helps.
     pub fn remove_lost(&self, member: PeerId) -> Result<()> {
         self.check_admin(&format!("remove peer {}", member.short()))?;
         self.services.layouts.remove_lost(member)
+    }
+
+    /// Like [`Peer::remove_lost`], but it also works on a guest, which delegates the removal to members.
+    ///
+    /// # Errors
+    /// Those of [`Peer::remove_lost`]. A guest also fails unless it reaches a member of release 0.6.0 or later.
+    pub fn remove_lost_member(&self, member: PeerId) -> BoxFuture<'_, Result<()>> {
+        async move {
+            self.check_admin(&format!("remove peer {}", member.short()))?;
+            self.services.remove_lost_member(member).await
+        }
+        .boxed()
     }
 
     /// The settings of the mesh. Asks all live peers.
@@ -101,7 +115,8 @@ impl Peer {
     }
 
     /// Lets the survivors of a disaster go on without the lost members, or tells what
-    /// that would cost. Dropping the stream ends a preview, but not a recovery.
+    /// that would cost. Dropping the stream ends a preview, but not a recovery. A guest
+    /// delegates the work to a surviving member.
     pub fn recover(&self, asked: RecoveryCommand) -> BoxStream<'static, Result<RecoveryUpdate>> {
         if let Err(error) = self.check_admin("recover the mesh") {
             return stream::iter([Err(error)]).boxed();
@@ -133,6 +148,19 @@ impl Peer {
     pub async fn rotate_secret(&self) -> Result<()> {
         self.check_admin("rotate the secret")?;
         self.services.membership.rotate_secret().await
+    }
+
+    /// Returns the metrics of any live peer. Only an admin gets the error messages of its background loops.
+    #[doc(hidden)]
+    pub fn metrics_of(&self, peer: PeerId) -> BoxFuture<'_, Result<PeerMetrics>> {
+        async move {
+            let mut metrics = self.services.metrics_of(peer).await?;
+            if !self.caller.is_admin() {
+                metrics.loops.iter_mut().for_each(|report| report.last_error = None);
+            }
+            Ok(metrics)
+        }
+        .boxed()
     }
 
     /// What this peer has done since it started.

@@ -19,6 +19,7 @@ use shoal_formats::write::{CellFormatter, NestedFormat};
 use tempfile::TempDir;
 
 use super::{OutputFormat, Sink, WriteOptions};
+use crate::distinct_names::DistinctNames;
 use crate::failure::Failure;
 use crate::guarded::check_local_overwrite;
 
@@ -46,6 +47,7 @@ pub(super) struct PartitionWriter {
     pub(super) waiting_bytes_max: usize,
     /// By path below the folder.
     partitions: BTreeMap<String, Partition>,
+    names: DistinctNames,
 }
 
 #[derive(Default)]
@@ -84,6 +86,7 @@ impl PartitionWriter {
             waiting_bytes: 0,
             waiting_bytes_max: WAITING_BYTES_MAX,
             partitions: BTreeMap::new(),
+            names: DistinctNames::new("spell the values alike, for example with lower(), or write into a mesh"),
         })
     }
 
@@ -126,14 +129,10 @@ impl PartitionWriter {
         for (path, partition) in self.partitions.iter_mut().filter(|(_, partition)| !partition.rows.is_empty()) {
             let folder = self.staging.path().join(path);
             fs::create_dir_all(&folder).map_err(|error| Failure::file("write", &self.folder.join(path), &error))?;
-            // Where a file system ignores capitals, two partitions may share a folder.
-            let file = loop {
-                let file = folder.join(format!("data_{}{}", partition.files, self.shape.extension()));
-                partition.files += 1;
-                if !file.exists() {
-                    break file;
-                }
-            };
+            // Rows in the folder of another value would be read back with that value.
+            self.names.claim(self.staging.path(), path)?;
+            let file = folder.join(format!("data_{}{}", partition.files, self.shape.extension()));
+            partition.files += 1;
             let mut sink = Sink::new(self.shape, Some(file)).with_options(self.options.clone());
             sink.begin(&self.file_schema)?;
             for rows in std::mem::take(&mut partition.rows).chunks(BATCH_ROWS) {

@@ -67,6 +67,7 @@ impl DoctorArgs {
                         findings.extend(relays::check(&client, &status).await);
                         findings.extend(member_disks::check(&client).await);
                         findings.extend(loops::check(&client).await);
+                        findings.extend(loops::check_library_peers(&client, &status).await);
                         findings.extend(old_versions::check(&client, &status).await);
                     }
                     Err::<_, ClientError>(error) => {
@@ -74,6 +75,12 @@ impl DoctorArgs {
                     }
                 }
             }
+            None if home.library_peer().is_some() => findings.push(Finding::new(
+                "peer",
+                Grade::Odd,
+                "this directory belongs to a Rust program: nothing of the mesh was checked",
+                home.guest_hint(),
+            )),
             None => findings.push(Finding::new(
                 "peer",
                 Grade::Odd,

@@ -12,6 +12,7 @@ use crate::stdout;
 
 Examples:
   shoal invite                                   here, where a peer runs
+  shoal invite --dir ~/.local/share/shoal-app    for a running Rust program that uses shoal-mesh
   shoal up -d --invite                           there: asks for the line
   shoal invite | ssh other-machine shoal up -d --invite -")]
 pub struct InviteArgs {
@@ -23,6 +24,13 @@ pub struct InviteArgs {
 impl InviteArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let home = Home::locate(self.dir.as_deref())?;
+        if let Some(peer) = home.library_peer() {
+            let invite = home.invite_at(&peer.addresses)?.filter(|_| peer.is_running).ok_or_else(|| {
+                let what = format!("the Rust program that uses '{}' is not running", home.dir().display());
+                Failure::mesh(what, "start it, or run shoal invite with the directory of another peer")
+            })?;
+            return stdout::line(invite);
+        }
         let nobody = || {
             Failure::mesh(
                 format!("no peer runs here: there is no '{}'", home.peer_file().display()),

@@ -19,8 +19,8 @@ const SHOWN_MAX: usize = 10;
 ///
 /// A mesh without its quorum waits for the missing members. If they can be started again, do that:
 /// it loses nothing. This command gives them up for ever. It says what may be lost, and asks before
-/// it changes anything. Start all survivors first, and run it on one of them. If it is interrupted,
-/// run it again.
+/// it changes anything. Start all survivors first, and run it on one of them or on a guest. If it is
+/// interrupted, run it again.
 #[derive(Debug, Args)]
 #[command(
     after_help = "A member that was given up stops when it meets a survivor. It rejoins with an empty data directory.

@@ -25,7 +25,8 @@ Examples:
   shoal scrub --all --json | jq '.members[] | select(.bad > 0)'"
 )]
 pub struct ScrubArgs {
-    /// The member to scrub: a name, an id or the start of one; by default the peer that is asked.
+    /// The member to scrub: a name, an id or the start of one; by default the peer that is asked, or all members if
+    /// that is a guest.
     #[arg(value_name = "MEMBER", conflicts_with = "all")]
     member: Option<String>,
 
@@ -48,7 +49,12 @@ pub struct ScrubArgs {
 impl ScrubArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let client = self.target.client_of_peer()?;
-        let who = if self.all { "all" } else { self.member.as_deref().unwrap_or("self") };
+        let who = match self.member.as_deref() {
+            Some(member) => member,
+            // A guest has no replicas, so scrubbing it alone would report success without reading anything.
+            None if self.all || client.status().await?.this().is_some_and(|this| this.guest) => "all",
+            None => "self",
+        };
         let bar = transfer::status_line();
         let work = async {
             let scrub = client.scrub(who, self.rate).await?;

@@ -76,6 +76,12 @@ impl Reader {
                 }
             },
         };
+        let mut record = Record::default();
+        if split.range.start == 0 {
+            // A header is never read as a row, so it is checked here.
+            record.parse(text.rest().get(layout.first.clone()).unwrap_or_default(), layout.syntax, true);
+            refuse_stray_quote(&record, &text, layout.first.start)?;
+        }
         let columns = Columns::bind(&layout, shape, options).map_err(|error| match options.is_query {
             true => query_error(&error.to_string()),
             false => split.open(read).bad_data(format!("line {}: {error}", layout.first_line), error.hint()),
@@ -99,13 +105,15 @@ impl Reader {
             is_single_column: columns.names.len() == 1,
             is_query: options.is_query,
         };
-        Ok(Self { text, syntax: layout.syntax, columns, spelling, pads: options.pads, record: Record::default() })
+        Ok(Self { text, syntax: layout.syntax, columns, spelling, pads: options.pads, record })
     }
 
     /// Parses the next row, which then begins the rest of the text. Returns its length.
     fn next_record(&mut self) -> Result<Option<usize>> {
         loop {
-            match self.record.parse(self.text.rest(), self.syntax, self.text.is_complete()) {
+            let parsed = self.record.parse(self.text.rest(), self.syntax, self.text.is_complete());
+            refuse_stray_quote(&self.record, &self.text, 0)?;
+            match parsed {
                 Parsed::Record(bytes) if self.record.len() == self.columns.names.len() || self.is_row()? => {
                     return Ok(Some(bytes));
                 }
@@ -141,6 +149,14 @@ impl Reader {
         };
         if self.spelling.is_query { query_error(&what) } else { self.text.error_at(0, what, error.hint()) }
     }
+}
+
+/// Checks a record that begins at an offset in the rest of the text.
+#[inline]
+fn refuse_stray_quote(record: &Record, text: &Text, offset: usize) -> Result<()> {
+    let Some(quote) = record.stray_quote else { return Ok(()) };
+    let what = "a quote opens here, and is closed only in the middle of a field on a later line";
+    Err(text.error_at(offset + quote, what, QUOTE_HINT))
 }
 
 /// The files of a query are temporary, so their names and lines would not help.

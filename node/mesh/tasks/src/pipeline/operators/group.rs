@@ -8,7 +8,7 @@ use shoal_types::{Error, Result};
 use crate::encoding::decode_prefix;
 use crate::pipeline::context::TaskContext;
 use crate::pipeline::graph::Partitioning;
-use crate::pipeline::shuffle::{Buckets, KeyMap, Slice, split_by_key};
+use crate::pipeline::shuffle::{Input, KeyTable, Side, Slice, split_by_key, table_hash};
 use crate::run::{Run, RunReader};
 use crate::{Dataset, Key, Rows, Value};
 
@@ -26,7 +26,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     ///
     /// The job fails if the values of one key exceed a peer's memory. [`Dataset::map_groups`] has no such limit.
     pub fn group_by_key(self) -> Dataset<(K, Vec<V>)> {
-        self.groups().then("collect", (), |groups, _, task| {
+        self.groups().then_keeping_keys("collect", (), |groups, _, task| {
             let context = task.clone();
             let collect = move |(key, group)| match group {
                 Group::InMemory(values) => Ok((key, values)),
@@ -50,10 +50,12 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     }
 
     fn groups(self) -> Dataset<(K, Group<V>)> {
-        let stages = self.into_stages(|pairs, task| Buckets::write_by_key(task, pairs));
-        Dataset::shuffled("group", [stages], Partitioning::BySize, |task| {
+        let (side, stages) = Side::new(self);
+        Dataset::shuffled("group", [stages], Partitioning::ByKey, move |task| {
+            let [input] = Input::take(task)?;
+            let slices = split_by_key::<K, 1>([side.read_serialized(input, task)?], task);
             let context = task.clone();
-            Ok(Rows::flattened(task, split_by_key::<K, 1>(task).map(move |slice| group_slice(slice?, &context))))
+            Ok(Rows::flattened(task, slices.map(move |slice| group_slice(slice?, &context))))
         })
     }
 }
@@ -61,12 +63,15 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
 fn group_slice<K: Key, V: Value>(slice: Slice<1>, task: &Rc<TaskContext>) -> Result<Rows<(K, Group<V>)>> {
     match slice {
         Slice::Small([run]) => {
-            let mut groups = KeyMap::<K, Vec<V>>::default();
+            let mut groups = KeyTable::<K, Vec<V>>::default();
             for (key, value) in Rows::of_run(task, run) {
-                groups.entry(key).or_insert_with(|| Vec::with_capacity(1)).push(value);
+                match groups.find(table_hash(&key), &key) {
+                    Ok(position) => groups[position].push(value),
+                    Err(vacancy) => groups.insert(vacancy, key, vec![value]),
+                }
             }
             task.check()?;
-            Ok(Rows::new(groups.into_iter().map(|(key, values)| (key, Group::InMemory(values)))))
+            Ok(Rows::new(groups.into_entries().map(|(key, values)| (key, Group::InMemory(values)))))
         }
         Slice::HotKey([run]) => {
             let key = RunReader::new(run.clone()).next(decode_prefix::<K>)?;

@@ -28,7 +28,7 @@ impl<T: 'static> Dataset<T> {
 
     /// Keeps the rows for which the predicate is true.
     pub fn filter(self, keeps: impl Fn(&T) -> bool + Send + Sync + 'static) -> Self {
-        self.then("filter", keeps, |rows, keeps, _| Rows::new(rows.filter(move |row| keeps(row))))
+        self.then_keeping_keys("filter", keeps, |rows, keeps, _| Rows::new(rows.filter(move |row| keeps(row))))
     }
 
     /// Maps each row, and drops those for which the function returns `None`.
@@ -75,8 +75,10 @@ impl<T: 'static> Dataset<T> {
 
 impl<K: 'static, V: 'static> Dataset<(K, V)> {
     /// Maps the value of each pair, and keeps its key.
+    ///
+    /// Unlike `map`, it preserves a [partitioning by key](Self::partition_by_key).
     pub fn map_values<W: 'static>(self, map: impl Fn(V) -> W + Send + Sync + 'static) -> Dataset<(K, W)> {
-        self.map(move |(key, value)| (key, map(value)))
+        self.then_keeping_keys("map", map, |pairs, map, _| Rows::new(pairs.map(move |(key, value)| (key, map(value)))))
     }
 }
 

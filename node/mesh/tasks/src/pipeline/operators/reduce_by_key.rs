@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use indexmap::map::Entry;
 use shoal_types::Result;
 
-use crate::compute::Finished;
 use crate::encoding::encode;
 use crate::pipeline::context::TaskContext;
 use crate::pipeline::graph::Partitioning;
-use crate::pipeline::shuffle::{Buckets, KeyMap, Slice, split_by_key};
+use crate::pipeline::shuffle::{BATCH_KEYS, Buckets, Input, KeyTable, Side, Slice, read_ahead, split_by_key};
 use crate::{Dataset, Key, Rows, Value};
 
 /// The memory that an entry is assumed to take beyond its serialized size.
@@ -22,7 +20,7 @@ const COMBINER_FACTOR: u64 = 4;
 const SAMPLED_ENTRIES: usize = 16;
 
 /// One value for each key. It is `None` only while it is being reduced.
-struct Aggregates<K, V>(KeyMap<K, Option<V>>);
+struct Aggregates<K, V>(KeyTable<K, Option<V>>);
 
 impl<K: Key, V: Value> Dataset<(K, V)> {
     /// Combines the values of each key into one. The order of the keys is reproducible, but not sorted.
@@ -32,17 +30,20 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     pub fn reduce_by_key(self, reduce: impl Fn(V, V) -> V + Send + Sync + 'static) -> Self {
         let total = Arc::new(reduce);
         let partial = total.clone();
-        let stages = self.into_stages(move |pairs, task| combine(pairs, &*partial, task));
-        Self::shuffled("reduce_by_key", [stages], Partitioning::BySize, move |task| {
+        let (side, stages) =
+            Side::with_writer(self, Arc::new(move |pairs, buckets, task| combine(pairs, &*partial, buckets, task)));
+        Self::shuffled("reduce_by_key", [stages], Partitioning::ByKey, move |task| {
+            let [input] = Input::take(task)?;
+            let slices = split_by_key::<K, 1>([side.read_serialized(input, task)?], task);
             let reduce = total.clone();
             let context = task.clone();
             let aggregate = move |slice: Result<Slice<1>>| {
                 let (Slice::Small([run]) | Slice::HotKey([run])) = slice?;
-                let mut aggregates = Aggregates(KeyMap::default());
-                aggregates.add(Rows::of_run(&context, run), &*reduce);
+                let mut aggregates = Aggregates(KeyTable::default());
+                aggregates.add(&mut Rows::of_run(&context, run), usize::MAX, &*reduce);
                 context.check().map(|()| aggregates.into_pairs())
             };
-            Ok(Rows::flattened(task, split_by_key::<K, 1>(task).map(aggregate)))
+            Ok(Rows::flattened(task, slices.map(aggregate)))
         })
     }
 }
@@ -58,49 +59,58 @@ impl<T: Key> Dataset<T> {
 fn combine<K: Key, V: Value>(
     mut pairs: Rows<(K, V)>,
     reduce: &impl Fn(V, V) -> V,
+    buckets: &mut Buckets,
     task: &TaskContext,
-) -> Result<Finished> {
-    let mut buckets = Buckets::of_task(task);
+) -> Result<()> {
     let mut has_more = true;
     while has_more {
-        let mut aggregates = Aggregates(KeyMap::default());
+        let mut aggregates = Aggregates(KeyTable::default());
         let mut added = 0;
         while has_more && aggregates.estimate_bytes()? <= COMBINER_FACTOR * task.working_bytes {
             // Estimates become rarer as the table ages, down to one for each 64 Ki pairs.
             let batch = (added / 2).clamp(16, 1 << 16);
-            has_more = aggregates.add(pairs.by_ref().take(batch), reduce) == batch;
+            has_more = aggregates.add(&mut pairs, batch, reduce) == batch;
             added += batch;
         }
         buckets.extend_by_key(aggregates.into_pairs())?;
     }
-    buckets.finish()
+    Ok(())
 }
 
 impl<K: Key, V: Value> Aggregates<K, V> {
-    /// Returns the number of pairs.
-    fn add(&mut self, pairs: impl Iterator<Item = (K, V)>, reduce: &impl Fn(V, V) -> V) -> usize {
+    /// Adds at most `limit` pairs, and returns their number.
+    fn add(&mut self, pairs: &mut Rows<(K, V)>, limit: usize, reduce: &impl Fn(V, V) -> V) -> usize {
+        let table = &mut self.0;
+        let mut batch = Vec::new();
+        let mut hashes = [0; BATCH_KEYS];
         let mut count = 0;
-        for (key, later) in pairs {
-            match self.0.entry(key) {
-                Entry::Vacant(entry) => _ = entry.insert(Some(later)),
-                Entry::Occupied(entry) => {
-                    let value = entry.into_mut();
-                    *value = value.take().map(|earlier| reduce(earlier, later));
+        let mut has_more = true;
+        while has_more && count < limit {
+            has_more = read_ahead(pairs, &mut batch, limit - count);
+            count += batch.len();
+            table.prefetch(&batch, &mut hashes, Option::is_some);
+            for ((key, later), hash) in batch.drain(..).zip(&hashes) {
+                match table.find(*hash, &key) {
+                    Ok(position) => {
+                        let value = &mut table[position];
+                        *value = value.take().map(|earlier| reduce(earlier, later));
+                    }
+                    Err(vacancy) => table.insert(vacancy, key, Some(later)),
                 }
             }
-            count += 1;
         }
         count
     }
 
     fn estimate_bytes(&self) -> Result<u64> {
-        let stride = self.0.len().div_ceil(SAMPLED_ENTRIES).max(1);
+        let entries = self.0.entries();
+        let stride = entries.len().div_ceil(SAMPLED_ENTRIES).max(1);
         let mut sample = Vec::new();
-        self.0.iter().step_by(stride).try_for_each(|entry| encode(&entry, &mut sample))?;
-        Ok(sample.len() as u64 * stride as u64 + self.0.len() as u64 * ENTRY_OVERHEAD_BYTES)
+        entries.iter().step_by(stride).try_for_each(|entry| encode(&entry, &mut sample))?;
+        Ok(sample.len() as u64 * stride as u64 + entries.len() as u64 * ENTRY_OVERHEAD_BYTES)
     }
 
     fn into_pairs(self) -> impl Iterator<Item = (K, V)> {
-        self.0.into_iter().filter_map(|(key, value)| Some((key, value?)))
+        self.0.into_entries().filter_map(|(key, value)| Some((key, value?)))
     }
 }

@@ -1,8 +1,8 @@
-//! Changes the number of partitions.
+//! Moves rows to other partitions.
 
 use crate::pipeline::graph::Partitioning;
-use crate::pipeline::shuffle::Buckets;
-use crate::{Dataset, Rows, Value};
+use crate::pipeline::shuffle::{Buckets, Input, Side};
+use crate::{Dataset, Key, Rows, Value};
 
 /// Each task keeps a buffer for each partition.
 const PARTITIONS_MAX: u32 = 4_096;
@@ -28,5 +28,20 @@ impl<T: Value> Dataset<T> {
         });
         let partitioning = Partitioning::Exactly(count);
         Self::shuffled("repartition", [stages], partitioning, |task| Ok(Rows::of_run(task, task.take_input())))
+    }
+}
+
+impl<K: Key, V: Value> Dataset<(K, V)> {
+    /// Moves all pairs of each key into one partition, where they keep their order.
+    ///
+    /// Use it last in a pipeline that you cache. Later jobs then join, group and reduce the cached pairs without
+    /// shuffling them. The results of joins, `reduce_by_key` and `group_by_key` are already partitioned in this way,
+    /// and `filter` and `map_values` preserve that.
+    pub fn partition_by_key(self) -> Self {
+        let (side, stages) = Side::new(self);
+        Self::shuffled("partition_by_key", [stages], Partitioning::ByKey, move |task| {
+            let [input] = Input::take(task)?;
+            side.read(input, task)
+        })
     }
 }

@@ -1,8 +1,7 @@
 //! Hashes keys the same way in every process.
 
-use std::hash::{BuildHasherDefault, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 
-use indexmap::IndexMap;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::Value;
@@ -17,9 +16,6 @@ const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 pub trait Key: Value + Hash + Eq {}
 
 impl<K: Value + Hash + Eq> Key for K {}
-
-/// A hash table that iterates in insertion order, which is the same on every processor.
-pub(crate) type KeyMap<K, V> = IndexMap<K, V, BuildHasherDefault<KeyHasher>>;
 
 /// A hasher without random state. It widens integers, so the size of `usize` does not matter.
 #[derive(Default)]

@@ -30,12 +30,11 @@ struct Pending<const N: usize> {
     has_one_key: bool,
 }
 
-/// Takes the task's input, whose records begin with a `K`, and yields it in slices.
+/// Yields the sides of a partition, whose records begin with a `K`, in slices.
 pub(crate) fn split_by_key<K: Key, const N: usize>(
+    sides: [Run; N],
     task: &Rc<TaskContext>,
 ) -> impl Iterator<Item = Result<Slice<N>>> + use<K, N> {
-    let mut inputs = task.sides.take().into_iter();
-    let sides = std::array::from_fn(|_| inputs.next().unwrap_or_default());
     let mut stack = vec![Pending { sides, level: 1, has_one_key: false }];
     let task = task.clone();
     std::iter::from_fn(move || {

@@ -1,13 +1,18 @@
 //! Reports the last success and the last error of each background loop.
 
+use futures::future::join_all;
 use shoal_gateway::Client;
-use shoal_gateway::view::LoopView;
+use shoal_gateway::view::{LoopView, MemberView, StatusView};
+use shoal_types::Health;
 
 use super::findings::{Finding, Grade};
 use crate::{terminal, units};
 
 /// Fewer failures in a row are normal while members come and go.
 const FAILURES_MIN: u64 = 3;
+
+/// Library peers that are asked at once.
+const ASKED_AT_ONCE: usize = 16;
 
 /// Finds nothing for a key that is not an admin's, or at a peer before 0.6.0.
 pub(super) async fn check(client: &Client) -> Vec<Finding> {
@@ -19,6 +24,28 @@ pub(super) async fn check(client: &Client) -> Vec<Finding> {
         findings.push(Finding::fine("loop", format!("no round to report yet: {}", idle.join(", "))));
     }
     findings
+}
+
+/// Reports the failing loops of library peers, which have no gateway at which to run this command.
+pub(super) async fn check_library_peers(client: &Client, status: &StatusView) -> Vec<Finding> {
+    let is_library =
+        |member: &&MemberView| !member.is_self && member.state == Health::Alive && member.gateway.is_none();
+    let members: Vec<&MemberView> = status.members.iter().filter(is_library).collect();
+    let mut findings = Vec::new();
+    for batch in members.chunks(ASKED_AT_ONCE) {
+        let checks: Vec<_> = batch.iter().map(|member| check_member(client, member)).collect();
+        findings.extend(join_all(checks).await.into_iter().flatten());
+    }
+    findings
+}
+
+/// Finds nothing at a peer that is unreachable or runs an earlier release. Other checks report both.
+async fn check_member(client: &Client, member: &MemberView) -> Vec<Finding> {
+    let mut loops = client.background_loops_of(&member.id).await.unwrap_or_default();
+    for status in &mut loops {
+        status.name = format!("{} on {}", status.name, member.name);
+    }
+    loops.iter().map(judge).filter(|finding| finding.grade != Grade::Fine).collect()
 }
 
 fn judge(status: &LoopView) -> Finding {

@@ -34,7 +34,7 @@ pub(super) fn run(args: &RecoverArgs) -> Result<(), Failure> {
     if !home.has_identity() {
         return Err(Failure::request(format!("no peer has run in '{dir}'"), "name the refused directory with --dir"));
     }
-    if home.running_peer().is_some() {
+    if home.running_peer().is_some() || home.library_peer().is_some_and(|peer| peer.is_running) {
         let hint =
             "name the directory of the refused peer with --dir; if a recovery has frozen this one, stop it first";
         return Err(Failure::request(format!("the peer in '{dir}' runs, so it is not refused"), hint));
@@ -60,7 +60,10 @@ pub(super) fn run(args: &RecoverArgs) -> Result<(), Failure> {
             HistoryVerdict::lift(&*store)?;
             forget_recovery(&*store, peer)?;
             store.register_checkpoint()?;
-            format!("this history is kept; start the peer with: shoal up -d{}", home.dir_option())
+            match home.library_peer() {
+                Some(_) => "this history is kept; start the Rust program again".to_owned(),
+                None => format!("this history is kept; start the peer with: shoal up -d{}", home.dir_option()),
+            }
         }
     };
     if !args.json {

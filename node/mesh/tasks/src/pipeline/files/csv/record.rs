@@ -26,6 +26,9 @@ pub(super) enum Parsed {
 pub(super) struct Record {
     fields: Vec<(Range<usize>, Quoting)>,
     unescaped: String,
+    /// The offset of a quote that spans lines and is closed in the middle of a field. That is not valid CSV, and is
+    /// what a stray quote looks like when the opening quote of a later row closes it.
+    pub(super) stray_quote: Option<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,6 +50,7 @@ impl Record {
         }
         self.fields.clear();
         self.unescaped.clear();
+        self.stray_quote = None;
         let mut start = 0;
         loop {
             let end = if syntax.has_quotes && bytes.get(start) == Some(&b'"') {
@@ -88,6 +92,7 @@ impl Record {
     /// Adds the field whose opening quote precedes `start`. Returns its end, or `None` if the quote stays open.
     fn push_quoted(&mut self, text: &str, mut start: usize, syntax: Syntax) -> Option<usize> {
         let bytes = text.as_bytes();
+        let opening = start - 1;
         let copy_start = self.unescaped.len();
         let mut quote = start + memchr::memchr(b'"', &bytes[start..])?;
         while bytes.get(quote + 1) == Some(&b'"') {
@@ -99,6 +104,9 @@ impl Record {
         if end == quote + 1 && self.unescaped.len() == copy_start {
             self.fields.push((start..quote, Quoting::Simple));
         } else {
+            if !bytes[quote + 1..end].trim_ascii().is_empty() && text[opening..quote].contains(['\n', '\r']) {
+                self.stray_quote.get_or_insert(opening);
+            }
             self.unescaped.extend([&text[start..quote], &text[quote + 1..end]]);
             self.fields.push((copy_start..self.unescaped.len(), Quoting::Escaped));
         }

@@ -63,6 +63,22 @@ fn each_refusal_has_a_line_and_an_option_that_resolves_it() {
 }
 
 #[test]
+fn a_stray_quote_does_not_merge_rows() {
+    for (text, line) in [
+        ("id,note\n1,\"a\n2,\"b\"\n", 2),
+        ("id,note\r1,\"a\r2,\" b\"\r", 2),
+        ("id,note\r\n1,\"a\r\n2,5\" disk", 2),
+        ("id,\"note\n1,\"a\"\n2,b\n", 1),
+    ] {
+        let stored = Stored::whole(text);
+        assert_fails(stored.csv::<Id>(CsvOptions::new()), &format!("line {line}: a quote opens here"));
+        assert_eq!(stored.csv(CsvOptions::new().quoting(false)), Ok(vec![Id { id: 1 }, Id { id: 2 }]));
+        assert_fails(Stored::new("b/a.csv", text.as_bytes(), 1_000, 9).csv::<Id>(CsvOptions::new()), "a quote opens");
+    }
+    assert_eq!(read("id,note\n1,\"a\" b\n2,\"c\n\"\"d\" \n"), Ok(vec![Id { id: 1 }, Id { id: 2 }]));
+}
+
+#[test]
 fn a_tuple_keeps_a_first_row_of_values_and_asks_when_in_doubt() {
     assert_eq!(read("1,2\n3,4\n"), Ok(vec![(1, 2), (3, 4)]));
     assert_eq!(read("# nodes: 4\n# from\tto\n1\t2\n"), Ok(vec![(1, 2)]));
