@@ -131,7 +131,7 @@ async fn no_operator_tells_one_nan_from_another_in_any_layout() {
     for column in ["x", "single", "half", "coded", "l", "s"] {
         for query in [
             "SELECT $, count(*) FROM t GROUP BY $",
-            "SELECT $, rank() OVER (ORDER BY $) FROM t",
+            "SELECT $, row_number() OVER (ORDER BY $ ROWS 1 PRECEDING) FROM t",
             "SELECT count(*) FROM t a JOIN t b ON a.$ = b.$",
             "SELECT min($), max($) FROM t",
         ] {
@@ -169,7 +169,7 @@ async fn constants_partitions_and_constraints_take_either_nan_for_the_greatest_n
         ] {
             assert_eq!(mesh.sql(&sql).await.expect(&sql).rows(), 1, "{sql}");
         }
-        mesh.sql(&format!("CREATE TABLE nans.{table} (x DOUBLE, CHECK ({sign}(x / x) > 1))")).await.unwrap();
-        mesh.sql(&format!("INSERT INTO nans.{table} VALUES (0)")).await.unwrap();
+        mesh.sql(&format!("CREATE TABLE nans.{table} (x DOUBLE, CHECK ({sign}(x - x) > 1))")).await.unwrap();
+        mesh.sql(&format!("INSERT INTO nans.{table} VALUES ('inf'::DOUBLE)")).await.unwrap();
     }
 }
