@@ -102,7 +102,6 @@ fn a_restored_actor_runs_its_code_until_it_is_removed() {
     let program = original.start(&original.build("probe", 5));
     assert_eq!(program.ask("add logs/a"), "[5]");
     program.stop();
-    original.ok(&["gc"]);
     let backup = original.path("backup");
     original.ok(&["backup", &backup]);
     original.kill(0);
@@ -112,7 +111,6 @@ fn a_restored_actor_runs_its_code_until_it_is_removed() {
     restored.ok(&["gc"]);
     let reader = restored.start_reader();
     assert_eq!(reader.ask("add logs/a"), "[5, 5]");
-    reader.stop();
     assert!(!restored.code_chunks().is_empty());
     restored.ok(&["actor", "rm", "logs/a"]);
     wait("the executable to be collected", || {
