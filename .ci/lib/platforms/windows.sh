@@ -23,7 +23,8 @@ test_windows() {
     --lib --test peers --test counts --test references --test sums --message-format json-render-diagnostics >"$windows_scratch/artifacts"
   test_that_the_binary_points_to_wsl
 
-  in_wine "$(windows_test_program shoal_store)" --quiet
+  # Power failures are tested on a simulated disk, which is the same on every system.
+  in_wine "$(windows_test_program shoal_store)" --quiet --skip tests::power::
   in_wine "$(windows_test_program shoal_mesh)" --quiet
   in_wine "$(windows_test_program peers)" --quiet
   test_windows_examples

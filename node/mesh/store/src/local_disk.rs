@@ -45,7 +45,7 @@ impl LocalDisk {
             // Somebody's home, perhaps: what we make in it is closed, it is not ours to close.
             tracing::warn!(path = %path.display(), "the data directory holds other files; its permissions are left alone");
         }
-        let root = path.canonicalize().map_err(|error| complain("cannot be found", &error))?;
+        let root = file_system::resolve(path).map_err(|error| complain("cannot be found", &error))?;
         let id = file_system::directory_id(&root).map_err(|error| complain("cannot be looked at", &error))?;
         Ok(Self { root, id, syncs: true, is_direct: false, _lock: lock })
     }

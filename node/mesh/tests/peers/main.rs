@@ -12,6 +12,7 @@ mod joining;
 mod nesting;
 mod objects;
 mod pipelines;
+mod platforms;
 mod results;
 mod spreading;
 mod stored;

@@ -78,8 +78,12 @@ async fn a_member_and_a_guest_of_another_platform_count_words_through_kills_and_
     guest.ask("put").await;
     assert_eq!(first.run(WORDS, "texts/").await.unwrap(), expected);
     assert_eq!(guest.ask("stop").await, "stopped");
-    let is_data = |name: &str| name.starts_with("shoal-");
-    assert!(!dir.read_dir().unwrap().any(|entry| is_data(&entry.unwrap().file_name().to_string_lossy())));
+    guest.process.wait().await.unwrap();
+    // Wine 8 deletes an open file only when it is closed, so the guest's directory itself may remain there.
+    let entries = dir.read_dir().unwrap().map(Result::unwrap);
+    for entry in entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("shoal-")) {
+        assert!(!entry.path().join("secret").exists());
+    }
 }
 
 #[cfg(target_os = "linux")]

@@ -11,6 +11,7 @@ use rustix::io::{Errno, pread, retry_on_intr};
 
 use super::{DirectoryId, LockMode};
 
+pub(crate) use std::fs::canonicalize as resolve;
 pub use std::fs::{remove_file, rename};
 
 /// The error codes that report a damaged medium: `EIO`, and on Linux also `EBADMSG` and `EUCLEAN`.

@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind};
 use std::os::windows::ffi::OsStrExt;
 use std::os::windows::fs::{FileExt, OpenOptionsExt};
 use std::os::windows::io::AsRawHandle;
-use std::path::Path;
+use std::path::{Component, Path, PathBuf, Prefix};
 use std::ptr::null_mut;
 use std::time::Duration;
 
@@ -60,6 +60,11 @@ pub fn remove_file(path: &Path) -> io::Result<()> {
 pub fn sync_dir(path: &Path) -> io::Result<()> {
     let open = || File::options().write(true).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(path);
     retry_on(&[ERROR_SHARING_VIOLATION], open)?.sync_all()
+}
+
+/// Returns the absolute path, with links resolved if the volume can tell. Some RAM disks cannot.
+pub(crate) fn resolve(path: &Path) -> io::Result<PathBuf> {
+    path.canonicalize().or_else(|_| std::path::absolute(path))
 }
 
 /// Access control lists are not evaluated, so any directory may be shared.
@@ -146,9 +151,15 @@ fn check(succeeded: BOOL) -> io::Result<()> {
     if succeeded == 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
 }
 
-/// Encodes a path as null-terminated UTF-16.
+/// Encodes a path as null-terminated UTF-16, in the verbatim form that may exceed 260 characters.
 fn to_wide(path: &Path) -> io::Result<Vec<u16>> {
-    let mut wide: Vec<u16> = path.as_os_str().encode_wide().collect();
+    let path = std::path::absolute(path)?;
+    let (prefix, skipped) = match path.components().next() {
+        Some(Component::Prefix(it)) if matches!(it.kind(), Prefix::Disk(_)) => (r"\\?\", 0),
+        Some(Component::Prefix(it)) if matches!(it.kind(), Prefix::UNC(..)) => (r"\\?\UNC", 1),
+        _ => ("", 0),
+    };
+    let mut wide: Vec<u16> = prefix.encode_utf16().chain(path.as_os_str().encode_wide().skip(skipped)).collect();
     if wide.contains(&0) {
         return Err(ErrorKind::InvalidFilename.into());
     }

@@ -6,7 +6,7 @@
 use std::fs::File;
 use std::io;
 use std::os::windows::io::{AsRawHandle, FromRawHandle, OwnedHandle};
-use std::path::{Component, Path};
+use std::path::Path;
 use std::ptr::null_mut;
 
 use windows_sys::Win32::Foundation::{
@@ -44,7 +44,7 @@ pub fn create_private_dir(path: &Path) -> io::Result<()> {
     }
     let path = std::path::absolute(path)?;
     path.parent().map_or(Ok(()), create_private_dir)?;
-    let name = to_long_name(&path)?;
+    let name = to_wide(&path)?;
     let descriptor = private_descriptor()?;
     // SAFETY: the name ends with a null, and the descriptor outlives the call.
     let created = check(unsafe { CreateDirectoryW(name.as_ptr(), &attributes_of(&descriptor)) });
@@ -54,19 +54,22 @@ pub fn create_private_dir(path: &Path) -> io::Result<()> {
 /// Opens a file for reading and writing. With `create`, a missing file is created as a private one.
 pub fn open_private(path: &Path, create: bool) -> io::Result<File> {
     let open = || if create { open_or_create(path) } else { File::options().read(true).write(true).open(path) };
-    retry_on(&[ERROR_SHARING_VIOLATION], open)
+    retry_on(&[ERROR_SHARING_VIOLATION], open).map_err(|error| match error.kind() {
+        io::ErrorKind::PermissionDenied if path.is_dir() => io::ErrorKind::IsADirectory.into(),
+        _ => error,
+    })
 }
 
 /// Makes an existing file or directory private.
 pub fn make_private(path: &Path) -> io::Result<()> {
-    let name = to_long_name(path)?;
+    let name = to_wide(path)?;
     let descriptor = private_descriptor()?;
     // SAFETY: the name ends with a null, and the descriptor outlives the call.
     check(unsafe { SetFileSecurityW(name.as_ptr(), DACL_SECURITY_INFORMATION, descriptor.0) })
 }
 
 fn open_or_create(path: &Path) -> io::Result<File> {
-    let name = to_long_name(path)?;
+    let name = to_wide(path)?;
     let descriptor = private_descriptor()?;
     let attributes = attributes_of(&descriptor);
     let access = GENERIC_READ | GENERIC_WRITE;
@@ -80,16 +83,6 @@ fn open_or_create(path: &Path) -> io::Result<File> {
     }
     // SAFETY: the handle is open, and has no other owner.
     Ok(unsafe { File::from_raw_handle(handle) })
-}
-
-/// Encodes a path in the verbatim form, which may exceed 260 characters. Its parent must exist.
-fn to_long_name(path: &Path) -> io::Result<Vec<u16>> {
-    let path = std::path::absolute(path)?;
-    let is_verbatim = matches!(path.components().next(), Some(Component::Prefix(it)) if it.kind().is_verbatim());
-    match path.parent().zip(path.file_name()) {
-        Some((parent, name)) if !is_verbatim => to_wide(&parent.canonicalize()?.join(name)),
-        _ => to_wide(&path),
-    }
 }
 
 fn attributes_of(descriptor: &LocalMemory) -> SECURITY_ATTRIBUTES {
