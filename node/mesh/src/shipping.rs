@@ -8,7 +8,8 @@ use shoal_tasks::Tasks;
 /// returns. In your own process it returns them for [`MeshBuilder::tasks`](crate::MeshBuilder::tasks).
 ///
 /// A worker has neither your arguments nor your environment, and does not run the rest of `main`. A task must
-/// therefore get all values through its input. Closures that capture a value are refused when the mesh starts.
+/// therefore get all values through its input. Closures that capture a value are refused when the mesh starts, and
+/// [`std::env::args`] panics in a worker. Reads of environment variables and of statics are not detected.
 ///
 /// In a mesh without any peer of `shoal up`, the tasks run in the peers of this program.
 ///

@@ -7,6 +7,7 @@ mod cancellation;
 mod crashes;
 mod program;
 mod starting;
+mod storage;
 
 use std::env::consts::{ARCH, OS};
 use std::fs;
@@ -37,7 +38,7 @@ struct Fixture {
     mesh: Mesh,
     programs: LocalPrograms,
     host: StartedPeer,
-    _guest: StartedPeer,
+    guest: StartedPeer,
     dir: TempDir,
 }
 
@@ -58,7 +59,7 @@ impl Fixture {
             start_peer(&dir.path().join("guest"), None, tasks.capabilities().unwrap(), host.addresses()).await;
         guest.peer.ship_code(packed);
         mesh.wait_for_peers(2).await.unwrap();
-        Self { mesh, programs, host, _guest: guest, dir }
+        Self { mesh, programs, host, guest, dir }
     }
 
     /// The input of [`ACT`]. Each attempt adds its process id to the journal with this name.

@@ -25,6 +25,9 @@ use crate::lock;
 /// The time in which a cancelled call can stop by itself.
 pub(crate) const CANCEL_GRACE: Duration = Duration::from_secs(2);
 
+/// The longest that other calls can delay the killing of a retired worker.
+const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
+
 /// The interval at which a retired worker is checked for remaining calls.
 const DRAIN_POLL: Duration = Duration::from_millis(50);
 
@@ -113,8 +116,7 @@ impl Worker {
         }
         let calls = &self.state.calls;
         lock(calls).is_retired = true;
-        // The other calls get as much time as repeating them would lose.
-        let patience = lock(calls).running.values().map(|call| call.began.elapsed()).max().unwrap_or_default();
+        let patience = lock(calls).drain_time(Instant::now());
         let drained = async {
             while !lock(calls).running.is_empty() {
                 sleep(DRAIN_POLL).await;
@@ -127,6 +129,13 @@ impl Worker {
                 self.state.kill.cancel();
             }
         }
+    }
+}
+
+impl Calls {
+    /// The time that the running calls get to finish: as much as repeating them would lose, up to a limit.
+    fn drain_time(&self, now: Instant) -> Duration {
+        self.running.values().map(|call| now - call.began).max().unwrap_or_default().min(DRAIN_TIME_MAX)
     }
 }
 
@@ -153,5 +162,18 @@ impl WorkerState {
 
     pub(crate) fn attempt_of_job(&self, job: JobId) -> Option<Arc<ShippedAttempt>> {
         lock(&self.calls).running.values().flat_map(|call| &call.attempt).find(|attempt| attempt.job() == job).cloned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_call_delays_the_killing_of_its_worker_only_briefly() {
+        let began = Instant::now();
+        let calls = Calls { running: [(2, RunningCall { began, attempt: None })].into(), ..Calls::default() };
+        assert_eq!(calls.drain_time(began + DRAIN_TIME_MAX / 2), DRAIN_TIME_MAX / 2);
+        assert_eq!(calls.drain_time(began + DRAIN_TIME_MAX * 100), DRAIN_TIME_MAX);
     }
 }

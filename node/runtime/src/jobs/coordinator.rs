@@ -142,6 +142,8 @@ pub(crate) struct CoordinatorArgs {
 /// How a job has come to its coordinator.
 pub(crate) enum JobOrigin {
     Client,
+    /// Its submission has failed after it was recorded, so it only ends with this error.
+    FailedSubmission(Error),
     /// The planner of a query needs its answer, or a step of a view. Steps are too many to remember.
     Subquery {
         is_step: bool,
@@ -160,7 +162,7 @@ impl CoordinatorArgs {
     pub(super) fn may_wait(&self) -> bool {
         matches!(self.record.progress, JobProgress::Planning { .. })
             && self.record.terms.waiter.is_none()
-            && !matches!(self.origin, JobOrigin::Takeover { verdict: Some(_), .. })
+            && !matches!(self.origin, JobOrigin::Takeover { verdict: Some(_), .. } | JobOrigin::FailedSubmission(_))
     }
 }
 

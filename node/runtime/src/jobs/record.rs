@@ -20,6 +20,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
+use shoal_messages::BuildRule;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_types::{
@@ -51,6 +52,10 @@ const ABANDONED: &str = "-abandoned";
 
 /// The first byte of a record with terms. No frame begins so, so a peer that knows no terms cannot read it.
 const WITH_TERMS: u8 = 0;
+
+/// Precedes the record of an unfinished job that has a build rule. Release 0.5.0 would take such a job over and find no
+/// peer for it, but it skips a record that it cannot read.
+const WITH_BUILD_RULE: &[u8] = &[WITH_TERMS, 0];
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct JobRecord {
@@ -131,6 +136,16 @@ pub(crate) struct JobEnding {
 
 impl JobRecord {
     fn encode(&self) -> Result<Bytes> {
+        let rest = self.encode_with_terms()?;
+        let has_rule = self.work().is_some_and(|work| BuildRule::of_work(work) != BuildRule::Any);
+        Ok(if has_rule { [WITH_BUILD_RULE, &rest].concat().into() } else { rest })
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self> {
+        Self::decode_with_terms(bytes.strip_prefix(WITH_BUILD_RULE).unwrap_or(bytes))
+    }
+
+    fn encode_with_terms(&self) -> Result<Bytes> {
         let rest = self.encode_without_terms()?;
         if self.terms.is_empty() || self.ending().is_some() {
             return Ok(rest);
@@ -138,7 +153,7 @@ impl JobRecord {
         Ok([&[WITH_TERMS][..], &wire::encode(&self.terms)?, &rest].concat().into())
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self> {
+    fn decode_with_terms(bytes: &[u8]) -> Result<Self> {
         let [WITH_TERMS, bytes @ ..] = bytes else { return Self::decode_without_terms(bytes) };
         let (terms, rest) = wire::decode_prefix(bytes)?;
         Ok(Self { terms, ..Self::decode_without_terms(rest)? })
@@ -321,14 +336,14 @@ impl Jobs {
 
 #[cfg(test)]
 mod tests {
-    use shoal_types::Query;
+    use shoal_messages::Capability;
+    use shoal_types::{Query, QuerySource};
 
     use super::*;
 
-    #[test]
-    fn a_successor_reads_the_terms_and_a_peer_without_terms_cannot_read_the_record() {
-        let work = Arc::new(JobWork::Query(Query::new("SELECT 1")));
-        let mut record = JobRecord {
+    fn record_of(work: JobWork) -> JobRecord {
+        let work = Arc::new(work);
+        JobRecord {
             job: JobId::from_bytes([1; 10]),
             options: JobOptions::default(),
             digest: [0; 32],
@@ -343,7 +358,26 @@ mod tests {
             terms: Arc::default(),
             is_remembered: false,
             is_abandoned: false,
-        };
+        }
+    }
+
+    #[test]
+    fn a_peer_without_build_rules_reads_only_the_records_of_jobs_that_have_none() {
+        for rule in [BuildRule::Any, BuildRule::Only(["a".into()].into())] {
+            let source = QuerySource { front_end: rule.front_end(&Capability::task("a", 1)), bytes: Bytes::new() };
+            let mut record = record_of(JobWork::Source { source, query: Query::new("a") });
+            for verifies in [false, true] {
+                Arc::make_mut(&mut record.terms).verifies = verifies;
+                let bytes = record.encode().unwrap();
+                assert_eq!(JobRecord::decode(&bytes).unwrap().encode().unwrap(), bytes);
+                assert_eq!(JobRecord::decode_with_terms(&bytes).is_ok(), rule == BuildRule::Any);
+            }
+        }
+    }
+
+    #[test]
+    fn a_successor_reads_the_terms_and_a_peer_without_terms_cannot_read_the_record() {
+        let mut record = record_of(JobWork::Query(Query::new("SELECT 1")));
         assert_eq!(record.encode(), wire::encode(&record));
         Arc::make_mut(&mut record.terms).verifies = true;
         let bytes = record.encode().unwrap();

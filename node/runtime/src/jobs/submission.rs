@@ -107,7 +107,9 @@ impl Jobs {
                     }
                     *writer = Arc::new(RecordWriter::after(etag));
                 }
-                self.pin_shipment(&record).await;
+                if let Err(error) = self.pin_shipment(&record).await {
+                    return Err(self.fail_recorded(record, writer.clone(), error).await);
+                }
                 if let Some(work) = record.work().filter(|_| options.is_detached) {
                     self.appoint_standbys(record.job, work).await;
                 }
@@ -210,7 +212,32 @@ impl Jobs {
             self.start(start, None)?;
             return Ok(detached(job));
         }
-        let mut follower = Follower::submitter(self, job, &start.record);
+        self.start_attached(start)
+    }
+
+    /// Ends a recorded job before it begins, and returns the error for its client.
+    async fn fail_recorded(self: &Arc<Self>, record: JobRecord, writer: Arc<RecordWriter>, cause: Error) -> Error {
+        let JobRecord { job, epoch, .. } = record;
+        let origin = JobOrigin::FailedSubmission(cause.clone());
+        let start = CoordinatorArgs { jobs: self.clone(), record, writer: Some(writer), origin, files: Vec::new() };
+        let has_ended = async {
+            self.start_attached(start)?.updates.count().await;
+            Ok(self
+                .read_record(job)
+                .await?
+                .is_some_and(|(stored, _)| stored.epoch == epoch && stored.ending().is_some()))
+        };
+        match self.timeout("ending a job", self.config.timing.name, has_ended).await {
+            Ok(true) => cause,
+            // A sweeper revives a job whose end is not recorded.
+            Ok(false) | Err(_) => {
+                Error::unknown_outcome(cause, format!("the job may still run; to stop it: shoal job cancel {job}"))
+            }
+        }
+    }
+
+    fn start_attached(self: &Arc<Self>, start: CoordinatorArgs) -> Result<Answer> {
+        let mut follower = Follower::submitter(self, start.record.job, &start.record);
         let (id, seat, notes) = self.new_seat(true);
         follower.link_to(&self.start(start, Some(seat))?, id, notes);
         Ok(follower.into_answer())

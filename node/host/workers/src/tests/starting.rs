@@ -23,3 +23,14 @@ async fn a_main_that_never_reaches_ship_is_given_up() {
     let fixture = Fixture::start_with("sleep 100", WorkerLimits::default()).await;
     assert_mentions(&fixture.act("never", Action::Return).await.unwrap_err(), &["not ready", "first line of main"]);
 }
+
+#[tokio::test]
+async fn code_that_reads_the_command_line_fails_in_a_worker() {
+    // The test harness calls `std::env::args`.
+    let prelude = format!(r#"exec '{}' --list "$@""#, std::env::current_exe().unwrap().display());
+    let fixture = Fixture::start_with(&prelude, WorkerLimits::default()).await;
+    assert_mentions(
+        &fixture.act("never", Action::Return).await.unwrap_err(),
+        &["panicked", "cannot read std::env::args"],
+    );
+}

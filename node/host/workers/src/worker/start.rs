@@ -25,6 +25,10 @@ const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(20);
 /// The pauses before further starts, after a failure that may pass.
 const RESTART_PAUSES_MS: [u64; 2] = [50, 500];
 
+/// A worker's only argument, as a format of `printf`. It is not UTF-8, so `std::env::args` panics with this text. Code
+/// that reads the command line would otherwise silently use its defaults.
+const UNREADABLE_ARGUMENT: &str = r"a worker cannot read std::env::args; pass the value as the input of the job \377";
+
 /// Everything that a worker is started with.
 pub(crate) struct WorkerSpec<'a> {
     pub(crate) programs: &'a LocalPrograms,
@@ -92,7 +96,7 @@ impl WorkerSpec<'_> {
         let path = self.file.0.to_string_lossy().replace('\'', r"'\''");
         Program {
             job: JobId::from_bytes(Default::default()),
-            command: format!("export {PID_VARIABLE}=$$; exec '{path}'"),
+            command: format!("export {PID_VARIABLE}=$$; exec '{path}' \"$(printf '{UNREADABLE_ARGUMENT}')\""),
             files: Vec::new(),
             limits: ProgramLimits { memory_bytes: self.memory_bytes_max, ..ProgramLimits::default() },
             environment: Vec::new(),

@@ -45,6 +45,9 @@ const LISTED_PAUSE: Duration = Duration::from_secs(60);
 /// How long the last round may delay a peer's stop.
 const LAST_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
 
+/// The note of a peer that has ever had or expected temporary chunks.
+const USED_NOTE: &str = "temporary-chunks";
+
 /// The peers that may hold temporary chunks.
 #[derive(Default)]
 pub(super) struct Holders(Mutex<Presence>);
@@ -102,6 +105,11 @@ impl Gc {
         self.chunks.temporary.0.change(|_| true);
     }
 
+    /// Whether this peer's disk may have temporary chunks from before its start.
+    pub fn has_used_temporary_chunks(&self) -> bool {
+        !matches!(self.ports.store.note_get(USED_NOTE), Ok(None))
+    }
+
     /// Deletes the temporary chunks here that only this peer holds, because it is about to stop.
     pub fn collect_temporary_at_stop(&self) -> ServiceFuture<'_, ()> {
         Box::pin(async move {
@@ -121,6 +129,9 @@ impl Gc {
         let clock = &self.ports.clock;
         list.after(0).await;
         self.update_leases();
+        if let Err(error) = self.remember_use().await {
+            tracing::debug!(%error, "the next start will not search for temporary chunks");
+        }
         if let Err(error) = self.find_temporary().await {
             tracing::warn!(%error, "could not search the disk for temporary chunks");
         }
@@ -152,6 +163,15 @@ impl Gc {
                 self.chunks.temporary.add(chunk, self.started, self.started + RECONNECT);
             }
             page = self.chunk_page(Some(last)).await?;
+        }
+        Ok(())
+    }
+
+    /// Has later starts search the disk. Without the note, ordinary garbage collection deletes what is left.
+    async fn remember_use(&self) -> Result<()> {
+        if !self.has_used_temporary_chunks() {
+            let store = self.ports.store.clone();
+            self.blocking(move || store.note_put(USED_NOTE, &[1])).await?;
         }
         Ok(())
     }

@@ -36,6 +36,7 @@ impl CoordinatorState {
     pub(super) fn admitted(&mut self) -> Vec<Action> {
         self.recording.admitted(self.jobs.ports.clock.now());
         match (&mut self.origin, &self.record.progress) {
+            (JobOrigin::FailedSubmission(error), _) => return fail(error.clone()),
             (JobOrigin::Takeover { verdict: verdict @ Some(_), .. }, _) => {
                 return verdict.take().map(Action::Failed).into_iter().collect();
             }

@@ -9,7 +9,7 @@ use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_messages::{BuildRule, Capability, Shipment, release_of};
 use shoal_objects::gc::holds::Hold;
-use shoal_types::{Caller, JobOptions, JobWork, Result};
+use shoal_types::{Caller, ErrorClass, JobOptions, JobWork, Result};
 
 use crate::jobs::Jobs;
 use crate::jobs::record::JobRecord;
@@ -107,16 +107,18 @@ impl Jobs {
     }
 
     /// Keeps the code of a recorded job until its end, even across a restart of the whole mesh.
-    pub(super) async fn pin_shipment(&self, record: &JobRecord) {
-        let Some(BuildRule::Shipped(shipment)) = record.work().map(|work| BuildRule::of_work(work)) else { return };
+    pub(super) async fn pin_shipment(&self, record: &JobRecord) -> Result<()> {
+        let Some(BuildRule::Shipped(shipment)) = record.work().map(|work| BuildRule::of_work(work)) else {
+            return Ok(());
+        };
         let chunks: Vec<_> = shipment.chunks().cloned().collect();
-        // The job already exists, so it starts in any case. Its coordinators hold the chunks too.
-        for _ in 0..PIN_ATTEMPTS {
+        for _ in 1..PIN_ATTEMPTS {
             match self.pin_chunks(record.job, "code", &chunks).await {
-                Ok(()) => return,
-                Err(error) => tracing::warn!(%error, job = %record.job, "could not record the executables of a job"),
+                Err(error) if error.class() == ErrorClass::Retry => {}
+                outcome => return outcome,
             }
         }
+        self.pin_chunks(record.job, "code", &chunks).await
     }
 
     /// Whether any peer of `shoal up` is known, alive or not. Its version has no hash of capabilities.

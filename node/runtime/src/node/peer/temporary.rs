@@ -30,7 +30,10 @@ impl Peer {
     /// Opens the temporary store for the hosting process. It checks no rights.
     #[doc(hidden)]
     pub fn temporary_store(&self) -> TemporaryStore {
-        self.services.gc.expect_temporary_chunks();
+        // The search looks at every chunk, and most peers of `shoal up` never get a temporary one.
+        if !self.services.capabilities.has_engine() || self.services.gc.has_used_temporary_chunks() {
+            self.services.gc.expect_temporary_chunks();
+        }
         TemporaryStore(Arc::downgrade(&self.services))
     }
 
