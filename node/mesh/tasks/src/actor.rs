@@ -3,6 +3,7 @@
 mod client;
 mod runner;
 mod shipping;
+mod state_shape;
 
 use std::time::Duration;
 

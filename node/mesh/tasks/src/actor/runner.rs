@@ -9,6 +9,7 @@ use shoal_actor::{ActorClass, ActorCode, Call, Effects, Input, Outcome};
 use shoal_runtime::{ActorRunner, TurnInput, TurnOutput};
 use shoal_types::{Error, Result};
 
+use super::state_shape::{check_shape, split_shape, with_shape};
 use super::{Actor, ActorContext, StoredState, bytes_of};
 use crate::TaskThreads;
 use crate::encoding::decode;
@@ -74,11 +75,11 @@ fn attach_code(output: &mut TurnOutput, code: &ActorCode, bodies: &[ActorBody]) 
     }
 }
 
-fn run_turn<A: Actor>(TurnInput { name, class, state, now_ms, calls }: TurnInput) -> Result<TurnOutput> {
-    let mut actor = match (state, class.code.rust_version()) {
+pub(super) fn run_turn<A: Actor>(TurnInput { name, class, state, now_ms, calls }: TurnInput) -> Result<TurnOutput> {
+    let mut actor = match (state.as_deref().map(split_shape), class.code.rust_version()) {
         (None, _) => A::default(),
-        (Some(bytes), Some(version)) if version < A::VERSION => A::upgrade(StoredState { version, bytes: &bytes })?,
-        (Some(bytes), _) => decode(&bytes)?,
+        (Some((_, bytes)), Some(version)) if version < A::VERSION => A::upgrade(StoredState { version, bytes })?,
+        (Some((shape, bytes)), _) => check_shape(decode(bytes)?, shape)?,
     };
     let mut outcomes = Vec::new();
     for Call { id: call_id, input } in calls {
@@ -97,5 +98,7 @@ fn run_turn<A: Actor>(TurnInput { name, class, state, now_ms, calls }: TurnInput
     }
     // A state that cannot be read again must not be stored.
     let state = bytes_of(&actor)?;
-    decode::<A>(&state).map(|_| TurnOutput { state, outcomes })
+    let decoded = decode::<A>(&state)?;
+    let state = if class.code.shipped().is_some() { with_shape(&decoded, &state)? } else { state };
+    Ok(TurnOutput { state, outcomes })
 }
