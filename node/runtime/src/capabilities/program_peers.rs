@@ -74,6 +74,6 @@ impl KnownCapabilities {
         };
         let in_time = self.ports.clock.sleep(ASKED_FOR);
         let answers = stream::iter(peers).map(ask).buffer_unordered(ASKED_AT_ONCE).take_until(in_time);
-        answers.filter_map(async |peer| peer).collect().await
+        answers.filter_map(std::future::ready).collect().await
     }
 }

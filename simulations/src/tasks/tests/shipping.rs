@@ -243,3 +243,16 @@ fn a_limited_key_cannot_submit_shipped_code() {
         Ok(())
     });
 }
+
+#[test]
+fn the_guest_of_an_operator_takes_neither_jobs_nor_actors_from_library_peers() {
+    check(&[Ships, WithoutExec], async |world, _| {
+        let mesh = world.mesh_of(HostId(0)).unwrap();
+        assert_eq!(mesh.call(DOUBLE, 1).await?, 2);
+        assert_eq!(peer(&world, 0).own_shipment().await?, None);
+        world.crash(HostId(1), Death::Kill);
+        world.sleep(60 * SECOND).await;
+        assert_eq!(mesh.call(DOUBLE, 2).await?, 4);
+        Ok(())
+    });
+}

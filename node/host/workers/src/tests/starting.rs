@@ -34,3 +34,15 @@ async fn code_that_reads_the_command_line_fails_in_a_worker() {
         &["panicked", "cannot read std::env::args"],
     );
 }
+
+#[tokio::test]
+async fn the_next_job_succeeds_once_the_cause_of_a_refusal_is_removed() {
+    let fixture = Fixture::start().await;
+    let obstacle = fixture.programs.executables_dir();
+    fs::write(&obstacle, "").unwrap();
+    assert_mentions(&fixture.act("refused", Action::Return).await.unwrap_err(), &["cannot write"]);
+    fs::remove_file(obstacle).unwrap();
+    // The peer itself repeats its answer for two seconds.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    fixture.act("accepted", Action::Return).await.unwrap();
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures::future::join_all;
 use shoal_cluster::common::lock;
 use shoal_messages::{Call, Capability, Reply, Shipment, release_of};
 use shoal_types::{Error, ErrorClass, Fitness, PeerId};
@@ -98,6 +99,22 @@ impl Jobs {
             }
             self.ports.clock.sleep(ANSWERS_POLL).await;
         }
+    }
+
+    /// Asks all peers again if all have refused earlier, because the user may have followed their hints since.
+    pub(crate) async fn recheck_refusals(self: &Arc<Self>, shipment: &Arc<Shipment>) {
+        if !self.survey_fitness(shipment).is_refused() {
+            return;
+        }
+        let deadline = self.ports.clock.now() + FIRST_ANSWER_WAIT;
+        let ask = |(peer, executor): (PeerId, Executor)| async move {
+            let mut fitness = Fitness::Preparing;
+            while fitness == Fitness::Preparing && self.ports.clock.now() < deadline {
+                fitness = self.ask_shipment_fitness(peer, shipment).await;
+            }
+            self.remember_fitness(peer, executor.incarnation, shipment, fitness);
+        };
+        join_all(self.capabilities.peers_with(&Capability::engine()).into_iter().map(ask)).await;
     }
 
     /// Returns the latest answer of this incarnation of a peer, and asks it in the background if that is due.

@@ -1,6 +1,7 @@
 //! Stores this program's executables, and adds them to the jobs of its tasks. See `docs/design/shipping.md`.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use bytes::Bytes;
 use futures::lock::Mutex;
@@ -35,6 +36,7 @@ pub struct PackedShipment {
 pub(crate) struct OwnShipment {
     packed: PackedShipment,
     stored: Mutex<Option<StoredShipment>>,
+    has_seen_stock_member: AtomicBool,
 }
 
 struct StoredShipment {
@@ -45,17 +47,18 @@ struct StoredShipment {
 
 impl Jobs {
     pub(crate) fn ship_code(&self, packed: PackedShipment) {
-        self.own_shipment.get_or_init(|| OwnShipment { packed, stored: Mutex::new(None) });
+        self.own_shipment.get_or_init(|| OwnShipment {
+            packed,
+            stored: Mutex::new(None),
+            has_seen_stock_member: false.into(),
+        });
     }
 
-    /// Stores this program's code at the first call. Returns `None` while no peer of `shoal up` has been seen.
+    /// Stores this program's code at the first call. Returns `None` if it does not ship.
     pub(crate) fn store_own_shipment(&self) -> ServiceFuture<'_, Result<Option<Arc<Shipment>>>> {
         Box::pin(async move {
             let Some(own) = self.own_shipment.get() else { return Ok(None) };
             let mut stored = own.stored.lock().await;
-            if stored.is_none() && !self.knows_stock_peer() {
-                return Ok(None);
-            }
             if let Some(stored) = &mut *stored
                 && self.is_still_stored(stored).await
             {
@@ -74,7 +77,9 @@ impl Jobs {
         if [BuildRule::Any, BuildRule::ONE].contains(&BuildRule::of_work(work))
             && let JobWork::Source { source, .. } = work
         {
-            let rule = self.store_own_shipment().await?.map_or(BuildRule::ONE, BuildRule::Shipped);
+            let has_hosts = self.has_seen_stock_member() || self.has_guest_with_workers().await;
+            let shipment = if has_hosts { self.store_own_shipment().await? } else { None };
+            let rule = shipment.map_or(BuildRule::ONE, BuildRule::Shipped);
             source.front_end = rule.front_end(&task);
         }
         Ok(())
@@ -93,6 +98,7 @@ impl Jobs {
         // A worker's calls into the mesh have the rights of its peer.
         caller.check_admin("run shipped Rust code")?;
         let BuildRule::Shipped(shipment) = BuildRule::of_work(work) else { return Ok(()) };
+        self.recheck_refusals(&shipment).await;
         let survey = self.await_fitness(&shipment).await;
         if !survey.is_refused() {
             return Ok(());
@@ -121,12 +127,19 @@ impl Jobs {
         self.pin_chunks(record.job, "code", &chunks).await
     }
 
-    /// Whether any peer of `shoal up` is known, alive or not. Its version has no hash of capabilities.
-    fn knows_stock_peer(&self) -> bool {
-        self.members.look(|table| {
+    /// Whether this program has ever seen a member of `shoal up`, whose version has no hash of capabilities.
+    pub(crate) fn has_seen_stock_member(&self) -> bool {
+        let is_known = self.members.look(|table| {
             let mut infos = table.entries.values().filter_map(|entry| entry.info.as_ref());
-            infos.any(|info| release_of(&info.version) == info.version)
-        })
+            infos.any(|info| !info.is_guest() && release_of(&info.version) == info.version)
+        });
+        self.own_shipment.get().is_some_and(|own| own.has_seen_stock_member.fetch_or(is_known, Relaxed) || is_known)
+    }
+
+    /// Whether a live guest offers to run code. An operator's guest must not take the jobs from library peers.
+    async fn has_guest_with_workers(&self) -> bool {
+        let engines = self.capabilities.peers_with(&Capability::engine());
+        !engines.is_empty() && self.capabilities.program_peers().await.iter().any(|peer| engines.contains_key(peer))
     }
 
     async fn is_still_stored(&self, stored: &mut StoredShipment) -> bool {

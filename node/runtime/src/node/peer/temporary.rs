@@ -43,11 +43,11 @@ impl Peer {
         self.services.jobs.ship_code(packed);
     }
 
-    /// Stores that code if need be. Returns `None` if the program runs its tasks itself.
+    /// Stores that code for actors. Returns `None` without a member of `shoal up`, since actors outlast guests.
     #[doc(hidden)]
     pub fn own_shipment(&self) -> BoxFuture<'static, Result<Option<Arc<Shipment>>>> {
         let jobs = self.services.jobs.clone();
-        async move { jobs.store_own_shipment().await }.boxed()
+        async move { if jobs.has_seen_stock_member() { jobs.store_own_shipment().await } else { Ok(None) } }.boxed()
     }
 
     /// Lets this peer run the code that others ship. It is for the hosting process, and checks no rights.
