@@ -73,6 +73,11 @@ def test_a_returned_path_is_native_only_if_windows_reads_it_alike() -> None:
         assert (loaded, isinstance(loaded, Path)) == (PurePosixPath(name), is_native)
 
 
+def test_returned_paths_that_differ_in_case_stay_distinct() -> None:
+    loaded = loads(pickle.dumps([Path("A"), Path("a"), Path("A")]))
+    assert [(str(path), isinstance(path, Path)) for path in loaded] == [("A", True), ("a", False), ("A", True)]
+
+
 def test_the_cells_of_a_notebook_tell_which_names_come_from_os() -> None:
     cells = ["from os import sep, name as system", "not Python at all", "import ntpath as nt\nsep = ';'"]
     assert imported_names({"_ih": cells}) == {"system": "os:name", "nt": "ntpath:"}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import io
 import pickle
 from collections.abc import Iterable
@@ -20,12 +21,17 @@ def loads(data: bytes | memoryview, *, buffers: Iterable[Any] = ()) -> Any:
 class _Unpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         if name == "PosixPath" and module.partition(".")[0] == "pathlib":
-            return _load_path
+            return functools.partial(_load_path, {})
         return super().find_class("os" if module == "posix" else module, name)
 
 
-def _load_path(*parts: str) -> PurePath:
-    """Returns a native path if it is relative, and Windows splits it into the same components."""
+def _load_path(spellings: dict[PureWindowsPath, PeerPath], *parts: str) -> PurePath:
+    """Returns a native path if it is relative, and Windows splits it into the same components.
+
+    Native paths ignore case, so only a pickle's first spelling of a path becomes one. Otherwise, keys would collide.
+    """
     path = PeerPath(*parts)
     on_windows = PureWindowsPath(str(path))
-    return Path(str(path)) if not on_windows.anchor and on_windows.parts == path.parts else path
+    if on_windows.anchor or on_windows.parts != path.parts:
+        return path
+    return Path(str(path)) if spellings.setdefault(on_windows, path) == path else path
