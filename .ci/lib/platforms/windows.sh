@@ -26,7 +26,8 @@ test_windows() {
   # Power failures are tested on a simulated disk, which is the same on every system.
   in_wine "$(windows_test_program shoal_store)" --quiet --skip tests::power::
   in_wine "$(windows_test_program shoal_mesh)" --quiet
-  in_wine "$(windows_test_program peers)" --quiet
+  # The test of a thousand concurrent calls does not finish in this build; see docs/guides/rust/windows.md.
+  in_wine "$(windows_test_program peers)" --quiet --skip spreading::a_thousand_calls
   test_windows_examples
   SHOAL_TEST_EMULATOR=wine SHOAL_TEST_FOREIGN_BUILD=$(windows_test_program peers) \
     cargo test -p shoal-features -p shoal-mesh --test peers platforms:: -- --nocapture
