@@ -359,7 +359,7 @@ const MODULES: [(&str, &[&str]); 22] = [
             "result_cache",
         ],
     ),
-    ("actors", &["common", "metadata", "gc", "objects", "flow_messages", "capabilities", "jobs"]),
+    ("actors", &["common", "metadata", "chunks", "gc", "objects", "flow_messages", "capabilities", "jobs"]),
     ("streams", &["common", "metadata", "gc", "objects", "keys", "jobs"]),
     ("transfers", &["common", "metadata", "objects"]),
     (
@@ -403,6 +403,7 @@ const MODULES: [(&str, &[&str]); 22] = [
             "streams",
             "services",
             "admin",
+            "capabilities",
             "actors",
             "remote",
         ],
