@@ -41,6 +41,7 @@ SHUFFLES = {
 class Job:
     #: The lines of `--stats`.
     stats: dict[str, str]
+    coordinator: str
     #: The peers whose outputs of the first stage were used.
     producers: set[str]
 
@@ -49,8 +50,9 @@ def run(shoal: Shoal, sql: str, *options: str) -> Job:
     done = shoal.attempt("sql", "--stats", "--format", "arrow", *options, "--", sql)
     assert done.returncode == 0, done.stderr.decode()
     stats = dict(re.findall(r"^(\w+) +(.*)$", done.stderr.decode(), re.MULTILINE))
-    events = json.loads(shoal.run("job", "show", "--json", stats["job"]))["events"]
-    return Job(stats, {it["peer"] for it in events if it["event"] == "finished" and it["attempt"].startswith("0.")})
+    job = json.loads(shoal.run("job", "show", "--json", stats["job"]))
+    producers = {it["peer"] for it in job["events"] if it["event"] == "finished" and it["attempt"].startswith("0.")}
+    return Job(stats, job["coordinator"], producers)
 
 
 def compare(alone: Shoal, mixed: dict[str, Shoal], sql: str) -> list[Job]:
@@ -60,6 +62,7 @@ def compare(alone: Shoal, mixed: dict[str, Shoal], sql: str) -> list[Job]:
     # The tasks of scalar subqueries count only as verified.
     assert int(verified.stats["verified"].removeprefix("tasks: ")) >= int(verified.stats["tasks"])
     jobs = [verified, run(mixed["arm"], sql)]
+    assert jobs[0].coordinator != jobs[1].coordinator, "a client has failed over to the other peer"
     for job in jobs:
         assert (job.stats["rows"], job.stats["fingerprint"]) == (expected["rows"], expected["fingerprint"])
     return jobs
