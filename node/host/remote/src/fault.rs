@@ -84,6 +84,11 @@ impl Refusal {
         matches!(self.status.as_u16(), 408 | 429 | 500 | 502..=504) || TRANSIENT_CODES.contains(&self.code.as_str())
     }
 
+    /// Whether this is how Amazon or MinIO refuses an upload without a checksum to a bucket with Object Lock.
+    pub(crate) fn may_lack_checksum(&self) -> bool {
+        self.status == StatusCode::BAD_REQUEST && matches!(self.code.as_str(), "InvalidRequest" | "MissingContentMD5")
+    }
+
     pub(crate) fn lacks_bucket(&self) -> bool {
         matches!(self.code.as_str(), "NoSuchBucket" | "ContainerNotFound")
     }

@@ -49,11 +49,13 @@ struct Target {
     settings: Settings,
 }
 
-/// The client of a target, and the region that its server has named.
+/// The client of a target, and what it has learned from the server's refusals.
 #[derive(Default)]
 struct Client {
     store: OnceCell<Store>,
     region: Option<String>,
+    /// A bucket with Object Lock needs a checksum with each upload, while some other stores reject one.
+    sends_checksums: bool,
 }
 
 pub(crate) struct Stores {
@@ -160,7 +162,7 @@ impl Stores {
         self.context.http.written_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
-    /// Runs `work` on the client of a location, and again if its bucket is in another region.
+    /// Runs `work` on the client of a location, and again if its bucket is in another region or needs checksums.
     async fn with<T, F>(&self, verb: &str, location: &Location, work: impl Fn(Store, Path) -> F) -> Result<T>
     where
         F: Future<Output = Result<T, Fault>>,
@@ -172,15 +174,29 @@ impl Stores {
             self.context.http.requests.fetch_add(1, Ordering::Relaxed);
         }
         let (mut client, mut has_moved) = (self.client(&target, None), false);
+        let mut refusal_without_checksum = None;
         loop {
             let region = client.region.as_deref().or(target.settings.get("region")).unwrap_or("us-east-1");
-            let store = client.store.get_or_try_init(|| clients::connect(&self.context, &target, region));
-            let store = store.await.map_err(explain)?.clone();
-            let told = match work(store, path.clone()).await {
-                Err(Fault::Refused(Refusal { region: Some(told), .. })) if told != region && !has_moved => told,
-                outcome => return outcome.map_err(explain),
-            };
-            (client, has_moved) = (self.client(&target, Some(told)), true);
+            let connect = || clients::connect(&self.context, &target, region, client.sends_checksums);
+            let store = client.store.get_or_try_init(connect).await.map_err(explain)?.clone();
+            let may_add_checksum = verb == "write" && target.service == Service::S3 && !client.sends_checksums;
+            match (work(store, path.clone()).await, refusal_without_checksum.take()) {
+                // The checksum did not help, so the first refusal has the cause.
+                (Err(Fault::Refused(_)), Some(first)) => return Err(explain(Fault::Refused(first))),
+                (Ok(done), Some(_)) => {
+                    self.clients.lock().unwrap_or_else(PoisonError::into_inner).insert(target.clone(), client);
+                    return Ok(done);
+                }
+                (Err(Fault::Refused(Refusal { region: Some(told), .. })), _) if told != region && !has_moved => {
+                    (client, has_moved) = (self.client(&target, Some(told)), true);
+                }
+                (Err(Fault::Refused(refusal)), _) if may_add_checksum && refusal.may_lack_checksum() => {
+                    refusal_without_checksum = Some(refusal);
+                    let region = client.region.clone();
+                    client = Arc::new(Client { store: OnceCell::new(), region, sends_checksums: true });
+                }
+                (outcome, _) => return outcome.map_err(explain),
+            }
         }
     }
 
@@ -198,7 +214,7 @@ impl Stores {
         if clients.len() >= KEPT_MAX {
             clients.clear();
         }
-        let client = Arc::new(Client { store: OnceCell::new(), region });
+        let client = Arc::new(Client { region, ..Client::default() });
         clients.insert(target.clone(), client.clone());
         client
     }

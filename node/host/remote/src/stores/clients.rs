@@ -8,7 +8,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, AwsCredentialProvider};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential, AwsCredentialProvider, Checksum};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::{CredentialProvider, RetryConfig, StaticCredentialProvider};
@@ -25,9 +25,14 @@ use crate::location::Service;
 
 type Provider<T> = Arc<dyn CredentialProvider<Credential = T>>;
 
-pub(super) async fn connect(context: &Context, target: &Target, region: &str) -> Result<Store, Fault> {
+pub(super) async fn connect(
+    context: &Context,
+    target: &Target,
+    region: &str,
+    sends_checksums: bool,
+) -> Result<Store, Fault> {
     match target.service {
-        Service::S3 => s3(context, target, region),
+        Service::S3 => s3(context, target, region, sends_checksums),
         Service::Azure => azure(context, target),
         Service::Google => google(context, target),
         #[cfg(feature = "hdfs")]
@@ -40,7 +45,8 @@ pub(super) async fn connect(context: &Context, target: &Target, region: &str) ->
     }
 }
 
-fn s3(context: &Context, Target { bucket, settings, .. }: &Target, region: &str) -> Result<Store, Fault> {
+fn s3(context: &Context, target: &Target, region: &str, sends_checksums: bool) -> Result<Store, Fault> {
+    let Target { bucket, settings, .. } = target;
     let mut builder = AmazonS3Builder::new()
         .with_bucket_name(bucket)
         .with_region(region)
@@ -56,6 +62,9 @@ fn s3(context: &Context, Target { bucket, settings, .. }: &Target, region: &str)
         if let Some(value) = value {
             builder = builder.with_config(key.parse()?, value);
         }
+    }
+    if sends_checksums {
+        builder = builder.with_checksum_algorithm(Checksum::SHA256);
     }
     let endpoint = settings.get("endpoint");
     // A dot in the bucket would not match the server's certificate.
