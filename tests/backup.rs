@@ -1,5 +1,8 @@
 //! A mesh comes back from a backup. The commands are those of the manual.
 
+mod prune;
+mod restore;
+
 use std::path::Path;
 use std::process::Output;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

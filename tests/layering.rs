@@ -197,6 +197,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-cli",
         &[
             "shoal-messages",
+            "shoal-actor",
             "shoal-mesh",
             "shoal-formats",
             "shoal-table-guard",

@@ -3,21 +3,31 @@
 //! | module | job |
 //! |---|---|
 //! | `folder` | the files of a backup, on a disk or at a URL |
+//! | `local_files` | the operations on a disk |
 //! | `snapshot` | the file that lists what a mesh had at one time |
 //! | `capture` | reads the registers so that tables and streams fit together |
 //! | `save` | copies the chunks that the folder lacks, and adds a snapshot |
-//! | `prune` | removes old snapshots and their chunks |
+//! | `flag` | keeps a backup and a pruning from running at the same time |
+//! | `retention` | decides which snapshots are kept |
+//! | `prune` | removes the other snapshots and their chunks |
 //! | `check` | reads a backup through |
+//! | `listing` | lists the contents of a snapshot |
 //! | `selection` | which records a restore writes, and under which names |
-//! | `load` | writes them into a mesh |
+//! | `actors` | recognizes the records of named actors |
+//! | `load` | writes the selected records into a mesh |
 //! | `export` | restores the exports of 0.4.0 |
 
+pub(crate) mod actors;
 mod capture;
 pub(crate) mod check;
 pub(crate) mod export;
+pub(crate) mod flag;
 pub(crate) mod folder;
+pub(crate) mod listing;
 pub(crate) mod load;
+mod local_files;
 pub(crate) mod prune;
+pub(crate) mod retention;
 pub(crate) mod save;
 pub(crate) mod selection;
 pub(crate) mod snapshot;

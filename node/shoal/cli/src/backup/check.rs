@@ -21,7 +21,7 @@ struct CheckReport {
     snapshots: u64,
     chunks: u64,
     bytes: u64,
-    /// The files that are missing or damaged.
+    /// The files that are missing, damaged or unreadable.
     bad_files: BTreeSet<String>,
     /// What cannot be restored from some snapshot.
     affected: BTreeSet<String>,
@@ -81,7 +81,7 @@ fn print(folder: &BackupFolder, report: &CheckReport) -> Result<(), Failure> {
         say("there are more; --json names all");
     }
     if !bad_files.is_empty() {
-        say("hint: remove those files and back up again: what the mesh still has is copied anew");
+        say("hint: if those files cannot be recovered, remove them and back up again to copy what the mesh still has");
     }
     Ok(())
 }

@@ -9,9 +9,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -20,9 +19,14 @@ use futures::{StreamExt, stream};
 use shoal_ports::RemoteStores;
 use shoal_types::{ChunkId, HashedChunk, is_remote_url, shown_url};
 
+use super::local_files::{self, is_temporary, unless_absent};
 use crate::failure::Failure;
+use crate::interrupt::say;
+use crate::terminal::printable;
 
 const MARKER: &str = "shoal-backup";
+const CHUNKS: &str = "chunks";
+pub(super) const SNAPSHOTS: &str = "snapshots";
 const FORMAT: &[u8] = b"format 1\n";
 
 /// Longer files go to a store in parts.
@@ -33,6 +37,20 @@ pub(crate) enum BackupFolder {
     Local(PathBuf),
     /// The URL has no slash at its end. This process reaches it, with the user's credentials.
     Remote(String, Arc<dyn RemoteStores>),
+}
+
+/// The chunks of a backup and the temporary files of unfinished writes, with their lengths.
+#[derive(Debug, Default)]
+pub(super) struct StoredFiles {
+    pub(super) chunks: BTreeMap<ChunkId, u64>,
+    pub(super) temporary: BTreeMap<String, u64>,
+}
+
+/// The failure of work that writes to a backup. It tells a full disk from other causes.
+#[derive(Debug)]
+pub(crate) struct WriteError {
+    failure: Failure,
+    is_disk_full: bool,
 }
 
 impl BackupFolder {
@@ -71,40 +89,80 @@ impl BackupFolder {
     }
 
     /// Makes it a backup unless it is one. A folder with other files is refused.
-    pub(crate) async fn create(&self) -> Result<(), Failure> {
+    pub(crate) async fn create(&self) -> Result<(), WriteError> {
         if self.exists().await? {
             return Ok(());
         }
         let is_empty = match self {
             Self::Local(path) => {
-                fs::read_dir(path).into_iter().flatten().flatten().all(|it| it.file_name() == "lost+found")
+                let mut names = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.file_name());
+                names.all(|name| name == "lost+found" || name.to_str().is_some_and(is_temporary))
             }
             Self::Remote(url, stores) => stores.list_folder(&format!("{url}/")).await? == Default::default(),
         };
         if !is_empty {
             let what = format!("'{self}' has other files, and is no backup that can be added to");
-            return Err(Failure::request(what, "name a new folder"));
+            return Err(Failure::request(what, "name a new folder").into());
         }
         self.write(MARKER, FORMAT.into()).await
     }
 
-    /// The chunks that it has, with their lengths.
-    pub(crate) async fn chunks(&self) -> Result<BTreeMap<ChunkId, u64>, Failure> {
-        let chunk = |(file, bytes): (String, u64)| Some((file.rsplit('/').next()?.parse().ok()?, bytes));
-        Ok(self.list("chunks").await?.into_iter().filter_map(chunk).collect())
+    pub(super) async fn stored_files(&self) -> Result<StoredFiles, Failure> {
+        let mut stored = StoredFiles::default();
+        for folder in [CHUNKS, SNAPSHOTS] {
+            for (file, bytes) in self.list(folder).await? {
+                let name = file.rsplit('/').next().unwrap_or_default();
+                if is_temporary(name) {
+                    stored.temporary.insert(format!("{folder}/{file}"), bytes);
+                } else if folder == CHUNKS {
+                    stored.chunks.extend(name.parse::<ChunkId>().ok().map(|id| (id, bytes)));
+                }
+            }
+        }
+        Ok(stored)
     }
 
-    /// A chunk; `None` if it is missing, or is not what its name says.
+    /// A chunk; `None` if it is missing or unreadable, or is not what its name says.
     pub(crate) async fn read_chunk(&self, id: ChunkId) -> Result<Option<Bytes>, Failure> {
-        let Some(bytes) = self.read(&chunk_file(id)).await? else { return Ok(None) };
+        let read = self.read(&chunk_file(id)).await;
+        let Some(bytes) = self.tolerate_unreadable_file(read).await? else { return Ok(None) };
         let checked = tokio::task::spawn_blocking(move || HashedChunk::named(id, bytes)).await;
         Ok(checked.ok().flatten().map(HashedChunk::into_bytes))
+    }
+
+    /// A file of any length; `None` if it is missing or unreadable.
+    pub(super) async fn read_long_file(&self, file: &str) -> Result<Option<Bytes>, Failure> {
+        let read = match self {
+            Self::Local(_) => self.read(file).await,
+            // `RemoteStores::get` saves a request, but is limited to 2 GiB.
+            Self::Remote(url, stores) => match stores.head(&format!("{url}/{file}")).await {
+                Ok(Some(found)) => stores.read(&found, 0..found.bytes).await.map(Some).map_err(Failure::from),
+                Ok(None) => Ok(None),
+                Err(error) => Err(error.into()),
+            },
+        };
+        self.tolerate_unreadable_file(read).await
+    }
+
+    /// Turns the failure to read one file into a warning, unless the whole backup has become unreachable.
+    async fn tolerate_unreadable_file(&self, read: Result<Option<Bytes>, Failure>) -> Result<Option<Bytes>, Failure> {
+        if matches!(read, Ok(None)) {
+            // All files are missing from a disk that has been unmounted.
+            self.require_backup().await?;
+        }
+        let Err(Failure::Message { message, hint, .. }) = &read else { return read };
+        if !matches!(self.exists().await, Ok(true)) {
+            return read;
+        }
+        let separator = if hint.is_empty() { "" } else { "; " };
+        say(format!("warning: {}", printable(&format!("{message}{separator}{hint}"))));
+        Ok(None)
     }
 
     /// The files below `folder`, named from there, with their lengths.
     pub(crate) async fn list(&self, folder: &str) -> Result<BTreeMap<String, u64>, Failure> {
         match self {
-            Self::Local(root) => on_disk("list", root.join(folder), list_local).await,
+            Self::Local(root) => on_disk("list", root.join(folder), local_files::list).await,
             Self::Remote(url, stores) => {
                 let folder = format!("{url}/{folder}/");
                 let files = stores.list(&folder, None).await?.into_iter();
@@ -113,7 +171,7 @@ impl BackupFolder {
         }
     }
 
-    pub(crate) async fn read(&self, file: &str) -> Result<Option<Bytes>, Failure> {
+    async fn read(&self, file: &str) -> Result<Option<Bytes>, Failure> {
         match self {
             Self::Local(root) => {
                 on_disk("read", root.join(file), |path| unless_absent(fs::read(path).map(Bytes::from))).await
@@ -123,15 +181,31 @@ impl BackupFolder {
     }
 
     /// Writes a file whole and durably, or not at all.
-    pub(crate) async fn write(&self, file: &str, content: Bytes) -> Result<(), Failure> {
+    pub(crate) async fn write(&self, file: &str, content: Bytes) -> Result<(), WriteError> {
         match self {
-            Self::Local(root) => on_disk("write", root.join(file), move |path| write_local(path, &content)).await,
+            Self::Local(root) => write_on_disk(root.join(file), move |path| local_files::write(path, &content)).await,
             Self::Remote(url, stores) if content.len() <= ONE_REQUEST_BYTES_MAX => {
                 Ok(stores.replace(&format!("{url}/{file}"), content).await?)
             }
             Self::Remote(url, stores) => {
                 Ok(stores.upload(&format!("{url}/{file}"), stream::iter([Ok(content)]).boxed()).await.map(drop)?)
             }
+        }
+    }
+
+    /// Writes the file of a flag. On a disk it is empty, and is locked until the returned handle is closed.
+    pub(super) async fn create_flag(&self, file: &str) -> Result<Option<File>, WriteError> {
+        match self {
+            Self::Local(root) => write_on_disk(root.join(file), local_files::create_locked).await.map(Some),
+            Self::Remote(..) => self.write(file, "A command of shoal is at work here.\n".into()).await.map(|()| None),
+        }
+    }
+
+    /// Whether a process holds the lock of a file; `None` if that cannot be determined.
+    pub(super) fn is_locked(&self, file: &str) -> Option<bool> {
+        match self {
+            Self::Local(root) => local_files::is_locked(&root.join(file)),
+            Self::Remote(..) => None,
         }
     }
 
@@ -154,8 +228,25 @@ impl fmt::Display for BackupFolder {
     }
 }
 
+impl WriteError {
+    pub(super) fn is_disk_full(&self) -> bool {
+        self.is_disk_full
+    }
+
+    /// Returns the failure, with this hint if the disk is full.
+    pub(crate) fn into_failure(self, full_disk_hint: impl fmt::Display) -> Failure {
+        if self.is_disk_full { self.failure.hinting(full_disk_hint) } else { self.failure }
+    }
+}
+
+impl<E: Into<Failure>> From<E> for WriteError {
+    fn from(error: E) -> Self {
+        Self { failure: error.into(), is_disk_full: false }
+    }
+}
+
 pub(crate) fn chunk_file(id: ChunkId) -> String {
-    format!("chunks/{:02x}/{id}", id.as_bytes()[0])
+    format!("{CHUNKS}/{:02x}/{id}", id.as_bytes()[0])
 }
 
 async fn on_disk<T: Send + 'static>(
@@ -163,45 +254,25 @@ async fn on_disk<T: Send + 'static>(
     path: PathBuf,
     work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
 ) -> Result<T, Failure> {
-    let worked_on = path.clone();
-    let done = tokio::task::spawn_blocking(move || work(&worked_on)).await;
-    done.map_err(io::Error::from).flatten().map_err(|error| Failure::file(doing, &path, &error))
+    run_blocking(path.clone(), work).await.map_err(|error| Failure::file(doing, &path, &error))
 }
 
-fn unless_absent<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {
-    match outcome {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        outcome => outcome.map(Some),
-    }
+async fn write_on_disk<T: Send + 'static>(
+    path: PathBuf,
+    work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+) -> Result<T, WriteError> {
+    run_blocking(path.clone(), work).await.map_err(|error| WriteError {
+        failure: Failure::file("write", &path, &error),
+        is_disk_full: matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded),
+    })
 }
 
-fn list_local(folder: &Path) -> io::Result<BTreeMap<String, u64>> {
-    let mut files = BTreeMap::new();
-    for entry in unless_absent(fs::read_dir(folder))?.into_iter().flatten() {
-        let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        match unless_absent(fs::metadata(entry.path()))? {
-            Some(found) if found.is_dir() => {
-                files.extend(
-                    list_local(&entry.path())?.into_iter().map(|(file, bytes)| (format!("{name}/{file}"), bytes)),
-                );
-            }
-            found => files.extend(found.map(|found| (name, found.len()))),
-        }
-    }
-    Ok(files)
+async fn run_blocking<T: Send + 'static>(
+    path: PathBuf,
+    work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    tokio::task::spawn_blocking(move || work(&path)).await.map_err(io::Error::from).flatten()
 }
 
-/// Only the user can read the file.
-fn write_local(path: &Path, content: &[u8]) -> io::Result<()> {
-    let folder = path.parent().unwrap_or(path);
-    if !folder.is_dir() {
-        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-        File::open(folder.join(".."))?.sync_all()?;
-    }
-    let mut file = tempfile::Builder::new().prefix(".shoal-").tempfile_in(folder)?;
-    file.write_all(content)?;
-    file.as_file().sync_data()?;
-    file.persist(path)?;
-    File::open(folder)?.sync_all()
-}
+#[cfg(test)]
+mod tests;

@@ -9,6 +9,7 @@ use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{BackupRecord, RecordClass};
 use shoal_types::{Error, RegisterKey, RegisterKind, RegisterSpan};
 
+use super::actors::{ActorRecord, actor_name, is_same_actor};
 use super::capture::{MeshRegisters, Registers, live_of};
 use super::folder::BackupFolder;
 use super::selection::is_at;
@@ -23,6 +24,7 @@ const SMALL_JOBS: usize = 64;
 /// is not empty, or if it `resumes`, one that has something else under a name of the backup.
 pub(crate) async fn skip_present(
     client: &Client,
+    folder: &BackupFolder,
     steps: &mut [Vec<BackupRecord>],
     destination: Option<&str>,
     resumes: bool,
@@ -49,16 +51,24 @@ pub(crate) async fn skip_present(
             format!("{remedy}; to go on with an interrupted restore, add --resume"),
         ));
     }
-    // Restored sinks go on writing. Without any, another name means that this is no interrupted restore.
+    let has_restored_actors = check_present_actors(client, folder, steps, &present).await?;
+    // Restored sinks go on writing, and restored actors create others. Any other new name means that this is no
+    // interrupted restore.
     let planned: BTreeSet<&RegisterKey> = steps.iter().flatten().map(|record| &record.key).collect();
+    let is_foreign = |key: &&RegisterKey| match ActorRecord::of(key) {
+        Some(ActorRecord::Head(_)) if has_restored_actors => false,
+        Some(ActorRecord::Head(_)) | None => !planned.contains(key),
+        Some(ActorRecord::PythonCode | ActorRecord::ShippedCode | ActorRecord::Marker) => false,
+    };
     if !steps.iter().flatten().any(|record| record.name().is_some() && live_of(&record.value).is_some())
-        && let Some(found) = present.keys().filter(is_in_the_way).find(|key| !planned.contains(key))
+        && let Some(found) = present.keys().filter(is_in_the_way).find(is_foreign)
     {
         let what =
             format!("'{found}' is not in the backup, so this is no interrupted restore, and nothing was restored");
         return Err(Failure::request(what, "restore a part beside it with --only NAME --as OTHER, or remove it first"));
     }
-    for record in steps.iter().flatten() {
+    // Heads were checked above. The names of code and markers determine their content.
+    for record in steps.iter().flatten().filter(|record| ActorRecord::of(&record.key).is_none()) {
         match (present.get(&record.key).filter(|found| !found.continues(record)), RecordClass::of(&record.key)) {
             (Some(_), Some(RecordClass::Secret)) => {
                 let what = "the mesh has keys or credentials of its own, so nothing was restored";
@@ -76,13 +86,37 @@ pub(crate) async fn skip_present(
     Ok(())
 }
 
-/// Writes the records, step by step. Returns those that it has left out, since chunks of them are missing or damaged.
+/// Returns whether the mesh has any actor of the backup, which may have run since it was restored.
+///
+/// It fails if the mesh has another actor under one of their names.
+async fn check_present_actors(
+    client: &Client,
+    folder: &BackupFolder,
+    steps: &[Vec<BackupRecord>],
+    present: &BTreeMap<RegisterKey, BackupRecord>,
+) -> Result<bool, Failure> {
+    let mut has_any = false;
+    for saved in steps.iter().flatten() {
+        let Some((name, found)) = actor_name(&saved.key).zip(present.get(&saved.key)) else { continue };
+        if !found.continues(saved) && !is_same_actor(client, folder, found, saved).await? {
+            return Err(Failure::request(
+                format!("the actor '{name}' is not the one in the backup, so nothing was restored"),
+                format!("if a call created it during the restore, stop the caller and run: shoal actor rm {name}"),
+            ));
+        }
+        has_any = true;
+    }
+    Ok(has_any)
+}
+
+/// Writes the records, step by step. Returns those that it has left out, since a chunk of each is missing, damaged or
+/// unreadable.
 pub(crate) async fn load(
     client: &Client,
     folder: &BackupFolder,
     steps: &[Vec<BackupRecord>],
     progress: &ProgressBar,
-) -> Result<Vec<String>, Failure> {
+) -> Result<BTreeSet<RegisterKey>, Failure> {
     let mut sized = Vec::new();
     for step in steps {
         let bytes = |record: &BackupRecord| Ok(record.chunks()?.iter().map(|it| u64::from(it.bytes)).sum());
@@ -92,12 +126,12 @@ pub(crate) async fn load(
         progress,
         sized.iter().flatten().map(|(record, bytes)| record.value.len() as u64 + bytes).sum(),
     );
-    let mut damaged = Vec::new();
+    let mut damaged = BTreeSet::new();
     for step in sized {
         let jobs = if step.iter().all(|(_, bytes)| *bytes < 1 << 20) { SMALL_JOBS } else { JOBS };
         let loads = stream::iter(step).map(async |(record, _)| {
             let is_whole = load_record(client, folder, record, progress).await.map_err(|it| it.about(&record.key))?;
-            Ok::<_, Failure>((!is_whole).then(|| record.key.to_string()))
+            Ok::<_, Failure>((!is_whole).then(|| record.key.clone()))
         });
         damaged.extend(loads.buffered(jobs).try_filter_map(async |name| Ok(name)).try_collect::<Vec<_>>().await?);
     }

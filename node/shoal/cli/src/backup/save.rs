@@ -9,7 +9,8 @@ use shoal_gateway::{Client, ClientError};
 use shoal_types::{ChunkId, Error};
 
 use super::capture::{MeshRegisters, capture};
-use super::folder::{BackupFolder, chunk_file};
+use super::flag::RaisedFlag;
+use super::folder::{BackupFolder, WriteError, chunk_file};
 use super::snapshot::{Contents, Snapshot, SnapshotName, chunks_of};
 use super::{JOBS, persistently};
 use crate::failure::Failure;
@@ -34,11 +35,12 @@ pub(crate) struct SaveReport {
 pub(crate) async fn save(
     client: &Client,
     folder: &BackupFolder,
+    flag: &RaisedFlag<'_>,
     mesh: String,
     with_secrets: bool,
     progress: &ProgressBar,
-) -> Result<SaveReport, Failure> {
-    let (mut saved, mut copied, mut missing) = (folder.chunks().await?, BTreeMap::new(), BTreeSet::new());
+) -> Result<SaveReport, WriteError> {
+    let (mut saved, mut copied, mut missing) = (folder.stored_files().await?.chunks, BTreeMap::new(), BTreeSet::new());
     let mut round = 1;
     let (made_ms, records) = loop {
         progress.set_message("listing");
@@ -58,7 +60,8 @@ pub(crate) async fn save(
         }
         if round == ROUNDS {
             let what = "data is replaced and collected faster than it can be copied";
-            return Err(Failure::mesh(what, "run the same again, while shoal gc does not run; what was copied stays"));
+            let hint = "run the same again, while shoal gc does not run; what was copied stays";
+            return Err(Failure::mesh(what, hint).into());
         }
         round += 1;
     };
@@ -79,6 +82,11 @@ pub(crate) async fn save(
     let after_last = SnapshotName::all(folder).await?.last().map_or(0, |last| last.made_ms + 1);
     let name = SnapshotName { made_ms: made_ms.max(after_last), mesh };
     snapshot.write(folder, &name).await?;
+    // If the flag is still there, no pruning has run so far, and any later one will see the snapshot.
+    if let Err(failure) = flag.verify().await {
+        folder.remove(&name.file()).await?;
+        return Err(failure.into());
+    }
     Ok(SaveReport {
         snapshot: name.to_string(),
         contents: Contents::of(&snapshot.records)?,
@@ -94,14 +102,14 @@ async fn copy_chunks(
     folder: &BackupFolder,
     chunks: &BTreeMap<ChunkId, u64>,
     progress: &ProgressBar,
-) -> Result<BTreeSet<ChunkId>, Failure> {
+) -> Result<BTreeSet<ChunkId>, WriteError> {
     let copies = stream::iter(chunks).map(async |(id, bytes)| {
         match persistently(|| client.chunk(*id)).await {
             Err(ClientError::Shoal(Error::ChunkLost { .. })) => return Ok(Some(*id)),
             content => folder.write(&chunk_file(*id), content?).await?,
         }
         progress.inc(*bytes);
-        Ok(None)
+        Ok::<_, WriteError>(None)
     });
     copies.buffer_unordered(JOBS).try_filter_map(async |missing| Ok(missing)).try_collect().await
 }

@@ -5,8 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use shoal_runtime::{BackupRecord, RecordClass, RestoredStream};
 use shoal_types::{BucketName, Caller, Format, Live, LiveKind, NameValue, ObjectName, RegisterKey, wire};
 
-use super::capture::{ACTOR_CODE, LOG, Unit, inputs_first, live_of};
+use super::actors::{ActorRecord, actor_name};
+use super::capture::{LOG, Unit, inputs_first, live_of};
 use crate::failure::Failure;
+
+/// Ends the name of the object that defines a view or an external table.
+const VIEW_FILE: &str = "/_shoal_view.json";
 
 /// What the user has asked for.
 #[derive(Debug, Default)]
@@ -27,20 +31,27 @@ pub(crate) struct RestorePlan {
     pub(crate) paused: Vec<String>,
     /// The statements of the sinks that are left out.
     pub(crate) sinks_left_out: Vec<String>,
+    /// The named actors in the selected part. Only a full restore includes actors.
+    pub(crate) actors_left_out: Vec<String>,
+    /// The new names of renamed views and external tables, whose definitions still have the old names.
+    pub(crate) renamed_views: Vec<String>,
 }
 
 /// The order of a restore. Chunks get the copies that their bucket wants, a table appears when its files are there, a
-/// stream starts after its inputs, and nothing expires before the end.
+/// stream starts after its inputs, nothing expires before all data is there, and no actor runs before then.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
     Buckets,
     Files,
-    /// The executables of actors would be collected if they came before the actors.
-    ShippedCode,
     Logs,
     Secrets,
     Stream(usize),
     Limits,
+    Actors,
+    /// The executables of actors would be collected if they came before the actors.
+    ShippedCode,
+    /// A woken actor sends its messages, which would create anew any receiver that is not yet restored.
+    ActorMarkers,
 }
 
 /// Whether `name` is `place`, lies in it, or has the bad records of a source of that name.
@@ -66,6 +77,11 @@ impl Selection {
             let hint = "write it with a slash, as in shop/orders_then, and outside of the log of a table";
             return Err(Failure::usage(format!("'{only}' cannot be restored as '{renamed}'"), hint));
         }
+        let mut plan = RestorePlan::default();
+        if self.only.is_some() {
+            let actors = records.iter().filter_map(|record| actor_name(&record.key));
+            plan.actors_left_out = actors.filter(|name| self.includes(name)).map(str::to_owned).collect();
+        }
         records.retain(|record| match RecordClass::of(&record.key) {
             Some(RecordClass::Data) => record.name().is_some_and(|name| self.includes(name.as_str())),
             Some(RecordClass::Setting) => self.only.is_none(),
@@ -73,11 +89,16 @@ impl Selection {
             None => false,
         });
         if let Some(only) = self.only.as_ref().filter(|_| records.is_empty()) {
-            let hint = "name a bucket, a folder or an object, as in shop/orders; --snapshot takes an earlier one";
+            if !plan.actors_left_out.is_empty() {
+                let what = format!("the snapshot has only named actors at '{only}', which --only does not restore");
+                return Err(Failure::request(what, "restore the whole snapshot into a new mesh"));
+            }
+            let hint =
+                "name a bucket, a folder or an object; --contents lists them, and --snapshot takes an earlier one";
             return Err(Failure::request(format!("the snapshot has nothing at '{only}'"), hint));
         }
         let stream_places = stream_places(&records);
-        let (mut plan, mut steps) = (RestorePlan::default(), BTreeMap::<Step, Vec<BackupRecord>>::new());
+        let mut steps = BTreeMap::<Step, Vec<BackupRecord>>::new();
         for mut record in records {
             let step = match (RecordClass::of(&record.key), record.name_value()?) {
                 (_, None) => Step::Buckets,
@@ -91,12 +112,13 @@ impl Selection {
                 }
                 (Some(RecordClass::Secret), _) => Step::Secrets,
                 (Some(RecordClass::Setting), _) => Step::Limits,
-                _ if record.name().is_some_and(|name| name.as_str().contains(LOG)) => Step::Logs,
-                _ if record.name().is_some_and(is_shipped_code) => Step::ShippedCode,
-                _ => Step::Files,
+                _ => step_of_object(&record),
             };
             if let RegisterKey::Object(name) | RegisterKey::Version(name, _) = &mut record.key {
                 self.rename(name)?;
+            }
+            if let (RegisterKey::Object(name), Some(_)) = (&record.key, &self.renamed) {
+                plan.renamed_views.extend(name.as_str().strip_suffix(VIEW_FILE).map(str::to_owned));
             }
             steps.entry(step).or_default().push(record);
         }
@@ -146,9 +168,14 @@ impl Selection {
     }
 }
 
-fn is_shipped_code(name: &ObjectName) -> bool {
-    let file = name.key().strip_prefix(ACTOR_CODE);
-    name.bucket() == BucketName::SYSTEM && file.is_some_and(|file| file.contains("/rust-"))
+fn step_of_object(record: &BackupRecord) -> Step {
+    match ActorRecord::of(&record.key) {
+        Some(ActorRecord::Head(_)) => Step::Actors,
+        Some(ActorRecord::ShippedCode) => Step::ShippedCode,
+        Some(ActorRecord::Marker) => Step::ActorMarkers,
+        None if record.name().is_some_and(|name| name.as_str().contains(LOG)) => Step::Logs,
+        Some(ActorRecord::PythonCode) | None => Step::Files,
+    }
 }
 
 /// The place of each stream in an order in which it follows its inputs.
@@ -158,4 +185,57 @@ fn stream_places(records: &[BackupRecord]) -> BTreeMap<String, usize> {
     let units: BTreeSet<Unit> = streams.keys().cloned().map(Unit::Stream).collect();
     let place = |(place, unit)| if let Unit::Stream(name) = unit { Some((name, place)) } else { None };
     inputs_first(&streams, units).into_iter().enumerate().filter_map(place).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use shoal_types::{Etag, Manifest};
+
+    use super::*;
+
+    const NAMES: [&str; 8] = [
+        ".shoal/actor-code/shop/abc",
+        ".shoal/actor-code/shop/rust-abc",
+        ".shoal/actor-markers/1/2/shop/cart",
+        ".shoal/actors/other/cart",
+        ".shoal/actors/shop/cart",
+        ".shoal/limits/shop",
+        "shop/orders/_delta_log/0.json",
+        "shop/totals/_shoal_view.json",
+    ];
+
+    fn plan(only: Option<&str>, renamed: Option<&str>) -> Result<RestorePlan, Failure> {
+        let manifest = Manifest {
+            bytes: 0,
+            etag: Etag("etag".into()),
+            md5: None,
+            format: Format::Bytes,
+            modified_ms: 0,
+            chunks: Vec::new(),
+            inline: Some(Default::default()),
+            reading: None,
+        };
+        let value = wire::encode(&NameValue::Object(manifest)).unwrap();
+        let key = |name: &str| RegisterKey::Object(name.to_owned().try_into().unwrap());
+        let records = NAMES.map(|name| BackupRecord { key: key(name), value: value.clone() });
+        Selection { only: only.map(Into::into), renamed: renamed.map(Into::into), ..Selection::default() }
+            .plan(records.into())
+    }
+
+    #[test]
+    fn actors_are_restored_after_all_data_and_are_woken_last() {
+        let position = |record: &BackupRecord| NAMES.iter().position(|name| *name == record.key.to_string()).unwrap();
+        let steps = plan(None, None).unwrap().steps;
+        let steps: Vec<Vec<usize>> = steps.iter().map(|step| step.iter().map(position).collect()).collect();
+        assert_eq!(steps, [vec![0, 7], vec![6], vec![5], vec![3, 4], vec![1], vec![2]]);
+    }
+
+    #[test]
+    fn a_partial_restore_names_the_actors_that_it_omits_and_the_views_that_it_renames() {
+        let (whole, renamed) = (plan(None, None).unwrap(), plan(Some("shop"), Some("monday")).unwrap());
+        assert!(whole.actors_left_out.is_empty() && whole.renamed_views.is_empty());
+        assert_eq!([renamed.actors_left_out, renamed.renamed_views], [["shop/cart"], ["monday/totals"]]);
+        assert!(plan(Some("shop"), None).unwrap().renamed_views.is_empty());
+        assert!(plan(Some("other"), None).is_err());
+    }
 }

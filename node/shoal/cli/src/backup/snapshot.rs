@@ -10,11 +10,10 @@ use serde::{Deserialize, Serialize};
 use shoal_runtime::{BackupRecord, RecordClass};
 use shoal_types::{ChunkId, NameValue, RegisterKey, wire};
 
-use super::folder::BackupFolder;
+use super::folder::{BackupFolder, SNAPSHOTS, WriteError};
 use crate::failure::Failure;
 use crate::units;
 
-const FOLDER: &str = "snapshots";
 const TIME_FORMAT: &str = "%Y-%m-%dT%H-%M-%S%.3fZ";
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -48,7 +47,7 @@ pub(crate) struct Contents {
 impl SnapshotName {
     /// Those of a backup, oldest first.
     pub(crate) async fn all(folder: &BackupFolder) -> Result<Vec<Self>, Failure> {
-        Ok(folder.list(FOLDER).await?.keys().filter_map(|file| Self::parse(file)).collect())
+        Ok(folder.list(SNAPSHOTS).await?.keys().filter_map(|file| Self::parse(file)).collect())
     }
 
     /// The latest, or the latest whose name begins with `wanted`.
@@ -66,7 +65,7 @@ impl SnapshotName {
     }
 
     pub(crate) fn file(&self) -> String {
-        format!("{FOLDER}/{self}")
+        format!("{SNAPSHOTS}/{self}")
     }
 
     fn parse(file: &str) -> Option<Self> {
@@ -85,19 +84,22 @@ impl std::fmt::Display for SnapshotName {
 }
 
 impl Snapshot {
-    /// `None` if its file is damaged or gone.
+    /// `None` if its file is damaged, unreadable or gone.
     pub(crate) async fn read(folder: &BackupFolder, name: &SnapshotName) -> Result<Option<Self>, Failure> {
-        Ok(folder.read(&name.file()).await?.and_then(|file| Self::decode(&file)))
+        Ok(folder.read_long_file(&name.file()).await?.and_then(|file| Self::decode(&file)))
     }
 
     pub(crate) async fn require(folder: &BackupFolder, name: &SnapshotName) -> Result<Self, Failure> {
         Self::read(folder, name).await?.ok_or_else(|| {
-            let what = format!("the snapshot '{folder}/{}' is damaged", name.file());
-            Failure::request(what, format!("remove that file; see the others with: shoal restore {folder} --list"))
+            let what = format!("the snapshot '{folder}/{}' is damaged or unreadable", name.file());
+            Failure::request(
+                what,
+                format!("choose another with --snapshot; see them with: shoal restore {folder} --list"),
+            )
         })
     }
 
-    pub(crate) async fn write(&self, folder: &BackupFolder, name: &SnapshotName) -> Result<(), Failure> {
+    pub(crate) async fn write(&self, folder: &BackupFolder, name: &SnapshotName) -> Result<(), WriteError> {
         folder.write(&name.file(), self.encode()?).await
     }
 

@@ -3,9 +3,11 @@ use serde::Serialize;
 use shoal_gateway::Client;
 use shoal_runtime::RestoredStream;
 
+use crate::backup::actors::actors_that_need_keys;
 use crate::backup::check::check;
 use crate::backup::export;
 use crate::backup::folder::BackupFolder;
+use crate::backup::listing::print_contents;
 use crate::backup::load::{load, skip_present};
 use crate::backup::selection::{RestorePlan, Selection};
 use crate::backup::snapshot::{Contents, Snapshot, SnapshotName};
@@ -16,14 +18,19 @@ use crate::{stdout, transfer, units};
 
 const RESUME_HINT: &str = "what was restored stays; add --resume to go on";
 
+/// The number of names that one warning shows.
+const NAMES_SHOWN_MAX: usize = 10;
+
 /// Fill a new mesh from a backup, or bring a part of it back.
 ///
 /// It replaces nothing: the mesh, or the place of the part, must be empty. It takes an admin's rights. Sources that
-/// read other systems come back paused, and sinks that write to them are left out, so a trial disturbs nothing.
+/// read other systems come back paused, and sinks that write to them are left out, so a trial disturbs
+/// neither. Named actors are restored last, and then run their alarms.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal restore /backup/shoal                        the latest snapshot, into a new mesh
-  shoal restore /backup/shoal --list
+  shoal restore /backup/shoal --list                 the snapshots
+  shoal restore /backup/shoal --contents --only shop      what the latest one has in a bucket
   shoal restore s3://vault/shoal --snapshot 2026-03-01 --only shop/orders --as shop/orders_then
   shoal restore /backup/shoal --keys --start-connectors      when the old mesh is gone for good
 
@@ -61,6 +68,10 @@ pub struct RestoreArgs {
     #[arg(long, conflicts_with_all = ["snapshot", "only", "keys", "start_connectors", "resume"])]
     list: bool,
 
+    /// Restore nothing: list the objects, streams and actors in the snapshot.
+    #[arg(long, conflicts_with_all = ["list", "check", "renamed", "keys", "start_connectors", "resume"])]
+    contents: bool,
+
     /// Restore nothing: read the snapshot and its chunks, and check them.
     #[arg(long, conflicts_with_all = ["list", "only", "keys", "start_connectors", "resume"])]
     check: bool,
@@ -83,6 +94,12 @@ struct RestoreReport {
     paused: Vec<String>,
     /// The statements of the sinks to other systems.
     sinks_left_out: Vec<String>,
+    /// The named actors that a partial restore has omitted.
+    actors_left_out: Vec<String>,
+    /// The restored actors whose alarms or unsent messages belong to keys that were not restored.
+    actors_without_keys: Vec<String>,
+    /// The views and external tables that were restored under a new name, with unchanged definitions.
+    renamed_views: Vec<String>,
     /// What the backup lacks.
     lost: Vec<String>,
 }
@@ -94,7 +111,7 @@ impl RestoreArgs {
             && export::is_export(path)
         {
             let has_options = self.snapshot.is_some() || self.only.is_some() || self.keys || self.list || self.check;
-            if has_options || self.json {
+            if has_options || self.contents || self.json {
                 let hint = "it has plain files in objects/: put back a part with shoal put";
                 return Err(Failure::usage(
                     format!("'{folder}' is an export of 0.4.0, which takes only --resume"),
@@ -110,6 +127,9 @@ impl RestoreArgs {
         let name = SnapshotName::choose(&folder, self.snapshot.as_deref()).await?;
         if self.check {
             return check(&folder, &[name], self.json).await;
+        }
+        if self.contents {
+            return print_contents(&folder, name, &self.selection(), self.json).await;
         }
         let report = interruptible(self.restore(&folder, &name), async || say(format!("hint: {RESUME_HINT}"))).await?;
         match self.json {
@@ -131,26 +151,49 @@ impl RestoreArgs {
             (true, false) if self.only.is_none() => say("the snapshot also has keys or credentials, which take --keys"),
             _ => {}
         }
+        let selection = self.selection();
+        let RestorePlan { mut steps, paused, sinks_left_out, actors_left_out, renamed_views } =
+            selection.plan(std::mem::take(&mut snapshot.records))?;
+        skip_present(&client, folder, &mut steps, selection.destination(), self.resume).await?;
+        let actors_without_keys = if self.keys { Vec::new() } else { actors_that_need_keys(folder, &steps).await? };
+        if !actors_without_keys.is_empty() {
+            // Actors are restored last, so a user who reads this early can still interrupt and add --keys.
+            say(format!(
+                "warning: without their keys, these actors lose their alarms and hold their unsent messages: {}",
+                abridged(&actors_without_keys)
+            ));
+            say("hint: to keep both, back up and restore with --keys; otherwise set the alarms again with a new key");
+        }
+        let progress = transfer::progress(None).with_message("restoring");
+        let loaded = load(&client, folder, &steps, &progress).await;
+        progress.finish_and_clear();
+        let damaged = loaded.inspect_err(|_| say(RESUME_HINT))?;
+        let contents = Contents::of(steps.iter().flatten().filter(|record| !damaged.contains(&record.key)))?;
+        if self.only.is_none() {
+            restore_settings(&client, &snapshot).await?;
+        }
+        let mut lost: Vec<String> = damaged.iter().map(ToString::to_string).collect();
+        lost.extend(snapshot.lost.into_iter().filter(|name| selection.includes(name)));
+        Ok(RestoreReport {
+            snapshot: name.to_string(),
+            contents,
+            paused,
+            sinks_left_out,
+            actors_left_out,
+            actors_without_keys,
+            renamed_views,
+            lost,
+        })
+    }
+
+    fn selection(&self) -> Selection {
         let place = |name: &Option<String>| name.as_ref().map(|name| name.trim_end_matches('/').to_owned());
-        let selection = Selection {
+        Selection {
             only: place(&self.only),
             renamed: place(&self.renamed),
             with_secrets: self.keys,
             starts_connectors: self.start_connectors,
-        };
-        let RestorePlan { mut steps, paused, sinks_left_out } =
-            selection.plan(std::mem::take(&mut snapshot.records))?;
-        skip_present(&client, &mut steps, selection.destination(), self.resume).await?;
-        let contents = Contents::of(steps.iter().flatten())?;
-        let progress = transfer::progress(None).with_message("restoring");
-        let loaded = load(&client, folder, &steps, &progress).await;
-        progress.finish_and_clear();
-        let mut lost = loaded.inspect_err(|_| say(RESUME_HINT))?;
-        if self.only.is_none() {
-            restore_settings(&client, &snapshot).await?;
         }
-        lost.extend(snapshot.lost.into_iter().filter(|name| selection.includes(name)));
-        Ok(RestoreReport { snapshot: name.to_string(), contents, paused, sinks_left_out, lost })
     }
 
     async fn print_snapshots(&self, folder: &BackupFolder) -> Result<(), Failure> {
@@ -193,10 +236,29 @@ fn say_what_is_left(report: &RestoreReport) {
             "a paused source leaves its replication slot alone, also when it is dropped; an unread slot fills its server's disk",
         );
     }
+    if !report.actors_left_out.is_empty() {
+        say(format!("warning: --only does not restore named actors: {}", abridged(&report.actors_left_out)));
+        say("hint: to get them back, restore the whole snapshot into a new mesh");
+    }
+    if !report.renamed_views.is_empty() {
+        let views = abridged(&report.renamed_views);
+        say(format!("warning: --as does not change definitions, so these views may read the original data: {views}"));
+        say("hint: see a definition with SHOW CREATE VIEW, and change it with CREATE OR REPLACE VIEW");
+    }
     for name in &report.lost {
-        say(format!("error: '{name}' was not restored: the backup lacks chunks of it"));
+        say(format!("error: '{name}' was not restored: a chunk of it is missing, damaged or unreadable"));
     }
     if !report.lost.is_empty() {
         say("hint: an earlier snapshot may have it; see them with --list, and restore it with --snapshot and --only");
+        say("hint: if the backup's files can be recovered, run the same command again with --resume");
+    }
+}
+
+/// Joins the first few names, and counts the rest.
+fn abridged(names: &[String]) -> String {
+    let (shown, rest) = names.split_at(names.len().min(NAMES_SHOWN_MAX));
+    match rest.len() {
+        0 => shown.join(", "),
+        more => format!("{}, and {more} more, which --json lists", shown.join(", ")),
     }
 }

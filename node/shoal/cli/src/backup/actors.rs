@@ -1,0 +1,144 @@
+//! Recognizes the records of named actors in a snapshot. See docs/design/actors.md.
+
+use bytes::{Bytes, BytesMut};
+use shoal_actor::Head;
+use shoal_gateway::Client;
+use shoal_runtime::BackupRecord;
+use shoal_types::{BucketName, ChunkId, NameValue, RegisterKey};
+
+use super::capture::ACTOR_CODE;
+use super::folder::BackupFolder;
+use super::persistently;
+use crate::failure::Failure;
+
+const HEADS: &str = "actors/";
+const MARKERS: &str = "actor-markers/";
+
+/// The kinds of record that belong to named actors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ActorRecord<'a> {
+    /// The state of the actor with this name.
+    Head(&'a str),
+    PythonCode,
+    ShippedCode,
+    /// Makes the mesh wake an actor for its alarm or its unsent messages.
+    Marker,
+}
+
+impl<'a> ActorRecord<'a> {
+    pub(super) fn of(key: &'a RegisterKey) -> Option<Self> {
+        let RegisterKey::Object(name) = key else { return None };
+        if name.bucket() != BucketName::SYSTEM {
+            return None;
+        }
+        match name.key().strip_prefix(ACTOR_CODE) {
+            Some(file) if file.contains("/rust-") => Some(Self::ShippedCode),
+            Some(_) => Some(Self::PythonCode),
+            None if name.key().starts_with(MARKERS) => Some(Self::Marker),
+            None => name.key().strip_prefix(HEADS).map(Self::Head),
+        }
+    }
+}
+
+/// Returns the name of the actor whose head has this key.
+pub(super) fn actor_name(key: &RegisterKey) -> Option<&str> {
+    if let Some(ActorRecord::Head(name)) = ActorRecord::of(key) { Some(name) } else { None }
+}
+
+/// Whether the head in the mesh is a later state of the saved actor, and not another actor of the same name.
+pub(super) async fn is_same_actor(
+    client: &Client,
+    folder: &BackupFolder,
+    present: &BackupRecord,
+    saved: &BackupRecord,
+) -> Result<bool, Failure> {
+    let present = read_head(present, async |id| Ok(Some(persistently(|| client.chunk(id)).await?))).await?;
+    let saved = read_head(saved, async |id| folder.read_chunk(id).await).await?;
+    Ok(present.zip(saved).is_some_and(|(present, saved)| present.id == saved.id))
+}
+
+/// Returns the actors whose alarm or unsent messages belong to a key, and so do not run in a mesh without it.
+pub(crate) async fn actors_that_need_keys(
+    folder: &BackupFolder,
+    steps: &[Vec<BackupRecord>],
+) -> Result<Vec<String>, Failure> {
+    let mut names = Vec::new();
+    for record in steps.iter().flatten() {
+        let Some(name) = actor_name(&record.key) else { continue };
+        let Some(head) = read_head(record, async |id| folder.read_chunk(id).await).await? else { continue };
+        let alarm_needs_key = head.alarm.is_some_and(|alarm| alarm.owner.key().is_some());
+        let messages_need_key = !head.outbox.is_empty() && head.owner.key().is_some();
+        if alarm_needs_key || messages_need_key {
+            names.push(name.to_owned());
+        }
+    }
+    Ok(names)
+}
+
+/// Decodes a head; `None` if a chunk of it is lost, or a later release wrote it.
+async fn read_head(
+    record: &BackupRecord,
+    read_chunk: impl AsyncFn(ChunkId) -> Result<Option<Bytes>, Failure>,
+) -> Result<Option<Head>, Failure> {
+    let value = record.name_value()?;
+    let Some(manifest) = value.as_ref().and_then(NameValue::manifest) else { return Ok(None) };
+    let mut content = BytesMut::from(manifest.inline.as_deref().unwrap_or_default());
+    for chunk in &manifest.chunks {
+        let Some(bytes) = read_chunk(chunk.id).await? else { return Ok(None) };
+        content.extend_from_slice(&bytes);
+    }
+    Ok(Head::decode(&content).ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use shoal_actor::{ActorClass, ActorCode, Alarm, Letter, QueuedLetter};
+    use shoal_types::{Caller, Etag, Format, Key, KeyToken, Manifest, ObjectName, Rights, SecretText, wire};
+
+    use super::*;
+
+    fn saved_actor(name: &str, alarm_owner: Option<Caller>, sender: Option<Caller>) -> BackupRecord {
+        let class = ActorClass { name: "cart".into(), code: ActorCode::Rust { version: 0 } };
+        let mut head = Head::new(1, class.clone(), Caller::Owner, 0);
+        head.alarm = alarm_owner.map(|owner| Alarm { at_ms: 0, owner });
+        if let Some(sender) = sender {
+            let letter = Letter { to: ObjectName::new("b/to").unwrap(), class, arguments: None, message: Bytes::new() };
+            head.outbox.push_back(QueuedLetter { number: 1, letter });
+            head.owner = sender;
+        }
+        let content = head.encode().unwrap();
+        let manifest = Manifest {
+            bytes: content.len() as u64,
+            etag: Etag("etag".into()),
+            md5: None,
+            format: Format::Bytes,
+            modified_ms: 0,
+            chunks: Vec::new(),
+            inline: Some(content),
+            reading: None,
+        };
+        let key = RegisterKey::Object(ObjectName::system(&format!("{HEADS}{name}")).unwrap());
+        BackupRecord { key, value: wire::encode(&NameValue::Object(manifest)).unwrap() }
+    }
+
+    #[tokio::test]
+    async fn only_alarms_and_messages_that_belong_to_a_key_need_the_keys() {
+        let key = Caller::Key(Arc::new(Key {
+            id: KeyToken::of_random([0; 10], [0; SecretText::RANDOM_BYTES]).id(),
+            name: "app".parse().unwrap(),
+            rights: Rights { buckets: None, is_read_only: false, may_exec: true, is_admin: false },
+            created_ms: 0,
+            expires_ms: None,
+        }));
+        let records = vec![
+            saved_actor("b/idle", None, None),
+            saved_actor("b/keyless", Some(Caller::Owner), Some(Caller::Owner)),
+            saved_actor("b/alarm", Some(key.clone()), None),
+            saved_actor("b/sender", None, Some(key)),
+        ];
+        let found = actors_that_need_keys(&BackupFolder::Local("unused".into()), &[records]).await;
+        assert_eq!(found.unwrap(), ["b/alarm", "b/sender"]);
+    }
+}
