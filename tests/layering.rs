@@ -386,7 +386,7 @@ const MODULES: [(&str, &[&str]); 22] = [
             "result_cache",
         ],
     ),
-    ("admin", &["common", "layout", "metadata", "repair", "services"]),
+    ("admin", &["common", "layout", "metadata", "repair", "objects", "services"]),
     (
         "node",
         &[

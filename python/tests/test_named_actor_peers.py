@@ -13,6 +13,7 @@ import pytest
 
 import shoal
 
+from . import secure_mesh
 from .conftest import PATIENCE_SECONDS, wait
 from .secure_mesh import start_mesh
 from .test_named_actors import Cart, result
@@ -56,6 +57,26 @@ def test_state_and_alarm_come_back_from_a_backup(tmp_path):
         assert [its["name"] for its in json.loads(peer.run("actor", "ls", "--json"))["named"]] == ["shop/cart"]
         peer.run("actor", "rm", "shop/cart")
         assert mesh.named_actors() == []
+
+
+def test_health_reports_the_lost_state_and_code_of_an_actor(tmp_path):
+    class Weights:
+        constants = os.urandom(200_000)
+
+        def __init__(self):
+            self.values = os.urandom(200_000)
+
+    with start_mesh(tmp_path, ["127.0.0.1"], *OPTIONS) as (peer,):
+        connect(peer).named_actor(Weights, "lab/weights")
+        whole = json.loads(peer.run("health", "--json"))
+        assert (whole["names"], whole["chunks"]) == (0, 2)
+        for chunk in (peer.folder / "chunks").rglob("*"):
+            if chunk.is_file() and chunk.stat().st_size > 100_000:
+                chunk.unlink()
+        secure_mesh.attempt("scrub", SHOAL_DIR=str(peer.folder))
+        done = secure_mesh.attempt("health", "--json", SHOAL_DIR=str(peer.folder))
+    code, state = json.loads(done.stdout)["lost"]
+    assert done.returncode == 4 and code.startswith(".shoal/actor-code/lab/") and state == ".shoal/actors/lab/weights"
 
 
 @pytest.mark.slow

@@ -34,6 +34,15 @@ const LOST_NAMES_MAX: usize = 100;
 /// ReplicationFactor, and their bytes.
 pub(super) type Sum = (u64, u64);
 
+/// What the entries of a page are.
+#[derive(Clone, Copy)]
+pub(super) enum EntryKind {
+    Object,
+    OldVersion,
+    /// The head or the code of a named actor. Only its chunks are counted.
+    ActorRecord,
+}
+
 /// The counts so far.
 #[derive(Default)]
 pub(super) struct ReplicationReport {
@@ -131,13 +140,15 @@ impl ReplicationReport {
     }
 
     /// Counts the objects of a page, after their chunks.
-    fn objects(&mut self, page: Vec<ObjectEntry>, are_former: bool) {
+    fn objects(&mut self, page: Vec<ObjectEntry>, kind: EntryKind) {
         for ObjectEntry { name, manifest } in page {
-            if are_former {
-                self.versions += 1;
-            } else {
-                self.names += 1;
-                self.object_bytes = self.object_bytes.saturating_add(manifest.bytes);
+            match kind {
+                EntryKind::Object => {
+                    self.names += 1;
+                    self.object_bytes = self.object_bytes.saturating_add(manifest.bytes);
+                }
+                EntryKind::OldVersion => self.versions += 1,
+                EntryKind::ActorRecord => {}
             }
             if manifest.chunks.iter().any(|chunk| self.lost.contains(&chunk.id)) {
                 self.objects_lost += 1;
@@ -159,7 +170,7 @@ impl Services {
         self: &Arc<Self>,
         counts: &mut ReplicationReport,
         page: Vec<ObjectEntry>,
-        are_former: bool,
+        kind: EntryKind,
     ) -> Result<()> {
         let layout = self.require_layout()?;
         let mut wants = BTreeMap::new();
@@ -171,7 +182,7 @@ impl Services {
         for some in to_count.chunks(CHUNKS_AT_ONCE) {
             self.count_chunks(&layout, counts, some).await;
         }
-        counts.objects(page, are_former);
+        counts.objects(page, kind);
         Ok(())
     }
 
@@ -324,7 +335,7 @@ mod tests {
             let holders = holds(wanted.chunk).into_iter().map(peer).collect();
             counts.count(wanted, &owners[..wanted.copies.of(3).min(3) as usize], &holders, 3);
         }
-        counts.objects(page, false);
+        counts.objects(page, EntryKind::Object);
     }
 
     #[test]

@@ -22,11 +22,12 @@ use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt};
 use shoal_objects::metadata::versions::NoncurrentVersion;
+use shoal_objects::objects::quota::{ACTOR_CODE, ACTORS};
 use shoal_types::{
     ClusterRecoveryStats, DiskState, Health, ObjectEntry, ObjectName, PeerCondition, PeerId, RegisterPlace, Result,
 };
 
-use crate::admin::fsck::ReplicationReport;
+use crate::admin::fsck::{EntryKind, ReplicationReport};
 use crate::services::Services;
 
 /// Names in one step. So many from each member are in memory at a time.
@@ -159,6 +160,9 @@ enum CheckupStep {
     Names(Option<String>),
     /// Old versions, after this one.
     Versions(Option<RegisterPlace>),
+    /// The code of named actors, and then their heads, after this name.
+    ActorCode(Option<String>),
+    Actors(Option<String>),
     Members,
 }
 
@@ -171,6 +175,14 @@ impl CheckupRun {
             let stepped = match step {
                 CheckupStep::Names(after) => self.names(after).await.map(|(update, next)| (update, Some(next))),
                 CheckupStep::Versions(after) => self.versions(after).await.map(|(update, next)| (update, Some(next))),
+                CheckupStep::ActorCode(after) => self.actor_records(ACTOR_CODE, after).await.map(|last| {
+                    let next = if last.is_some() { CheckupStep::ActorCode(last) } else { CheckupStep::Actors(None) };
+                    (self.progress(), Some(next))
+                }),
+                CheckupStep::Actors(after) => self.actor_records(ACTORS, after).await.map(|last| {
+                    let next = if last.is_some() { CheckupStep::Actors(last) } else { CheckupStep::Members };
+                    (self.progress(), Some(next))
+                }),
                 CheckupStep::Members => self.members().await.map(|report| (report, None)),
             };
             match stepped {
@@ -184,7 +196,7 @@ impl CheckupRun {
     async fn names(&mut self, after: Option<String>) -> Result<(CheckupUpdate, CheckupStep)> {
         let (page, more) = self.services.metadata.list("", after.as_deref(), PAGE).await?;
         let last = page.last().map(|entry| entry.name.to_string());
-        self.services.count_page(&mut self.counts, page, false).await?;
+        self.services.count_page(&mut self.counts, page, EntryKind::Object).await?;
         let next = last.filter(|_| more).map_or(CheckupStep::Versions(None), |last| CheckupStep::Names(Some(last)));
         Ok((self.progress(), next))
     }
@@ -193,9 +205,17 @@ impl CheckupRun {
         let (page, more) = self.services.metadata.list_versions("", after, PAGE).await?;
         let last = page.last().map(|version| version.place.clone());
         let page = page.into_iter().map(|NoncurrentVersion { name, manifest, .. }| ObjectEntry { name, manifest });
-        self.services.count_page(&mut self.counts, page.collect(), true).await?;
-        let next = last.filter(|_| more).map_or(CheckupStep::Members, |last| CheckupStep::Versions(Some(last)));
+        self.services.count_page(&mut self.counts, page.collect(), EntryKind::OldVersion).await?;
+        let next = last.filter(|_| more).map_or(CheckupStep::ActorCode(None), |last| CheckupStep::Versions(Some(last)));
         Ok((self.progress(), next))
+    }
+
+    /// Counts a page of a folder in the mesh's own bucket. Returns its last name if more follow.
+    async fn actor_records(&mut self, folder: &str, after: Option<String>) -> Result<Option<String>> {
+        let (page, more) = self.services.metadata.list_system(folder, after.as_deref(), PAGE).await?;
+        let last = page.last().map(|entry| entry.name.to_string());
+        self.services.count_page(&mut self.counts, page, EntryKind::ActorRecord).await?;
+        Ok(last.filter(|_| more))
     }
 
     fn progress(&self) -> CheckupUpdate {

@@ -32,13 +32,16 @@ pub struct SalvagedRegisters {
 }
 
 impl SalvagedRegisters {
-    /// The users' objects among them. The mesh's own, and values that cannot be read, are restored all the same.
-    pub fn objects(&self) -> Vec<(&ObjectName, Manifest)> {
+    /// The users' objects among them, and those with chunks in some folders of the mesh's own bucket.
+    ///
+    /// All others, and values that cannot be read, are restored all the same.
+    pub fn objects(&self, system_folders: &[&str]) -> Vec<(&ObjectName, Manifest)> {
         let mut objects = Vec::new();
         for (key, newest) in &self.newest {
             if let RegisterKey::Object(name) = key
-                && name.bucket() != BucketName::SYSTEM
                 && let Ok(Some(manifest)) = manifest(newest.value.as_ref())
+                && (name.bucket() != BucketName::SYSTEM
+                    || !manifest.chunks.is_empty() && system_folders.iter().any(|it| name.key().starts_with(it)))
             {
                 objects.push((name, manifest));
             }
