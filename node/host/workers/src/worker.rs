@@ -68,7 +68,7 @@ pub(crate) struct CallGuard {
     pub(crate) channel: Arc<Channel>,
     pub(crate) has_succeeded: bool,
     worker: Arc<Worker>,
-    _log: Option<LogSubscription>,
+    log: Option<LogSubscription>,
 }
 
 impl Cached for Worker {
@@ -89,7 +89,7 @@ impl Worker {
         calls.begun += 1;
         calls.jobs.extend(job);
         calls.running.insert(channel.id(), RunningCall { began: Instant::now(), attempt });
-        CallGuard { channel, has_succeeded: false, worker: self.clone(), _log: log }
+        CallGuard { channel, has_succeeded: false, worker: self.clone(), log }
     }
 
     /// Returns how the worker has ended, or `None` while it is connected.
@@ -109,8 +109,8 @@ impl Worker {
         }
     }
 
-    /// Kills the worker if a cancelled call does not stop by itself.
-    async fn enforce_cancel(self: Arc<Self>, channel: Arc<Channel>) {
+    /// Kills the worker if a cancelled call does not stop by itself. Its job's log gets the output until then.
+    async fn enforce_cancel(self: Arc<Self>, channel: Arc<Channel>, _log: Option<LogSubscription>) {
         if timeout(CANCEL_GRACE, channel.closed()).await.is_ok() {
             return;
         }
@@ -150,7 +150,7 @@ impl Drop for CallGuard {
         lock(&self.worker.state.calls).running.remove(&self.channel.id());
         if !self.has_succeeded {
             self.channel.cancel();
-            self.worker.runtime.spawn(self.worker.clone().enforce_cancel(self.channel.clone()));
+            self.worker.runtime.spawn(self.worker.clone().enforce_cancel(self.channel.clone(), self.log.take()));
         }
     }
 }

@@ -3,13 +3,15 @@
 use super::*;
 
 #[tokio::test]
-async fn a_task_that_heeds_cancellation_keeps_its_worker() {
+async fn a_task_that_heeds_cancellation_keeps_its_worker_and_its_last_output() {
     let fixture = Fixture::start().await;
     let job = fixture.begin("polite", Action::AwaitCancel).await;
     let worker = fixture.attempts("polite")[0];
+    let id = job.id();
     drop(job);
     wait_until(|| fixture.attempts("polite").is_empty()).await;
     tokio::time::sleep(crate::worker::CANCEL_GRACE * 3 / 2).await;
+    assert!(fixture.programs.logs(id).iter().any(|log| log.text.contains("cancelled")));
     assert_eq!(fixture.act("after", Action::Return).await, Ok(worker));
 }
 

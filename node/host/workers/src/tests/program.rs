@@ -99,6 +99,7 @@ fn act((journal, action): (PathBuf, Action)) -> u32 {
         Action::IgnoreCancel => wait_while(|| true),
         Action::AwaitCancel => {
             wait_while(|| !is_cancelled());
+            println!("cancelled");
             fs::remove_file(journal).unwrap();
         }
         Action::HangOnce => wait_while(|| is_first),

@@ -7,10 +7,16 @@ use shoal_types::{Error, Result};
 
 /// Refuses a file that is older than one of its sources. Cargo lists those in a `.d` file beside it.
 ///
-/// A file without that list, or whose sources are on another machine, is accepted.
+/// A file without that list, or whose sources are on another machine, is accepted. The first gets a warning.
 pub(super) fn check_up_to_date(executable: &Path) -> Result<()> {
     let modified = |path: &Path| fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
-    let rule = fs::read_to_string(executable.with_extension("d")).unwrap_or_default();
+    let Ok(rule) = fs::read_to_string(executable.with_extension("d")) else {
+        tracing::warn!(
+            executable = %executable.display(),
+            "cannot check that the executable is built from the current sources, since it is not in Cargo's target folder"
+        );
+        return Ok(());
+    };
     let Some(((_, sources), built)) = rule.split_once(": ").zip(modified(executable)) else { return Ok(()) };
     // A space within a path is escaped.
     let sources = sources.replace("\\ ", "\0");

@@ -14,7 +14,7 @@ use shoal_messages::Shipment;
 use shoal_objects::chunks::temporary;
 use shoal_objects::gc::holds::Hold;
 use shoal_objects::objects::quota::ACTOR_CODE;
-use shoal_types::{Error, Etag, Format, Manifest, ObjectName, Result};
+use shoal_types::{Error, Etag, Format, Manifest, ObjectName, Result, units};
 
 use super::NamedActors;
 
@@ -72,7 +72,12 @@ impl NamedActors {
             inline: None,
             reading: None,
         };
-        let _charge = if is_new { self.objects.charge(&name, false, record.bytes).await? } else { None };
+        let _charge = match is_new {
+            true => {
+                self.objects.charge(&name, false, record.bytes).await.map_err(|it| explain_quota(it, record.bytes))?
+            }
+            false => None,
+        };
         self.objects.name(&name, &record).await?;
 
         let pin = Arc::new(hold);
@@ -109,6 +114,14 @@ impl NamedActors {
 }
 
 const REBUILD: &str = "rebuild the program and call the actor, which then takes that build";
+
+fn explain_quota(error: Error, bytes: u64) -> Error {
+    if !error.is_over_quota() {
+        return error;
+    }
+    let cause = format!("a new build of an actor needs {} beside the old one", units::bytes(bytes));
+    Error::invalid(error.to_string(), format!("{cause}: use a release build, or {}", error.hint()))
+}
 
 fn missing(code: &ShippedCode) -> Error {
     Error::not_found(format!("the mesh does not have the executable of the build {}", code.build), REBUILD)
