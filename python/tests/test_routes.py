@@ -103,6 +103,7 @@ ROWS = [
     Row("GET /v1/named-actors", READERS, "/v1/named-actors?prefix=b/"),
     Row("POST /v1/named-actors/{*name}", EXEC, "/v1/named-actors/b/x", encode_parts({"class": "C"}, []), 404),
     Row("DELETE /v1/named-actors/{*name}", EXEC, "/v1/named-actors/b/x", status=404),
+    Row("DELETE /v1/unreadable-calls/{*name}", EXEC, "/v1/unreadable-calls/b/x?to=b/y", status=404),
     Row("PUT /v1/actor-code/{bucket}/{id}", EXEC, "/v1/actor-code/b/1", b"x", 204),
     Row("GET /v1/jobs", ANY_KEY),
     Row("GET /v1/jobs/{id}/result", SUBMITTER, "/v1/jobs/$JOB/result", refusal=404),

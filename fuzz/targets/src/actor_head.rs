@@ -20,7 +20,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let batch = Batch { number: 1, since: new.version, messages: vec!["message".into()], ..Batch::default() };
     let mut turn = Turn::new(&new, 2);
     turn.add_batch(&batch, &Caller::Owner);
-    let outcome = Outcome { reply: Ok("reply".into()), failure: None, effects: Effects::default() };
+    let outcome = Outcome::succeeded("reply".into(), Effects::default());
     let mut busy = turn.finish("state".into(), vec![outcome]).next.expect("a changed head");
     let letter = Letter { to: name(), class: class(), arguments: None, message: "letter".into() };
     busy.outbox.push_back(QueuedLetter { number: 1, letter });

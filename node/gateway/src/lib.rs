@@ -50,6 +50,7 @@
 //!   POST   /v1/actors?command=          the input of a process -> its output, as it is written
 //!   GET    /v1/actors                   those that run; DELETE /v1/actors/ID kills one
 //!   GET    /v1/named-actors?prefix=     the durable ones; POST /v1/named-actors/NAME calls one, DELETE removes it
+//!   DELETE /v1/unreadable-calls/NAME?to=  discards the calls of one that another cannot read
 //! ```
 //!
 //! [`Gateway`] serves a running [`Peer`](shoal_runtime::Peer); [`Client`] is

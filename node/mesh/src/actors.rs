@@ -1,10 +1,14 @@
 //! The named actors of a mesh.
 
+use futures::{StreamExt, TryStreamExt, stream};
 use shoal_runtime::NamedActorSummary;
 use shoal_tasks::{Actor, NamedActor};
 use shoal_types::Result;
 
 use crate::Mesh;
+
+/// The actors whose code is replaced at the same time.
+const REPLACED_AT_ONCE: usize = 16;
 
 impl Mesh {
     /// The actor of this name, as `BUCKET/KEY`. Its first call makes it, on a peer that has the type.
@@ -24,6 +28,33 @@ impl Mesh {
             all.extend(page.actors);
             if !page.more {
                 return Ok(all);
+            }
+        }
+    }
+
+    /// Offers this program's [shipped](crate::ship) code to all actors of the type `A` whose names begin with the prefix.
+    ///
+    /// Each takes the code as it would from a call, so one with a newer build keeps its own. Returns their names.
+    ///
+    /// # Errors
+    /// The first failure, such as a state that the code cannot read. It is safe to call this again.
+    pub async fn replace_actor_code<A: Actor>(&self, prefix: &str) -> Result<Vec<String>> {
+        let listed = self.named_actors(prefix).await?.into_iter();
+        let names: Vec<_> = listed.filter(|it| it.is_rust && it.class == A::CLASS).map(|it| it.name).collect();
+        let offers: Vec<_> = names.iter().map(|name| self.parts.actors.offer_code::<A>(name)).collect();
+        stream::iter(offers).buffer_unordered(REPLACED_AT_ONCE).try_collect::<()>().await?;
+        Ok(names)
+    }
+
+    /// Discards the messages from one actor to another that wait because the receiver cannot read them.
+    ///
+    /// The readable messages behind them are delivered. Returns the number of discarded messages.
+    pub async fn discard_unreadable_calls(&self, from: &str, to: &str) -> Result<u64> {
+        let mut total = 0;
+        loop {
+            match self.parts.retry(|| self.peer.discard_unreadable_calls(from, to)).await? {
+                0 => return Ok(total),
+                discarded => total += discarded,
             }
         }
     }

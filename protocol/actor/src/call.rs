@@ -44,6 +44,13 @@ pub struct Letter {
     pub message: Bytes,
 }
 
+/// The first letter of a sender that the receiver's code cannot read. It stays in the outbox, with all later ones.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnreadableLetter {
+    pub number: u64,
+    pub reason: String,
+}
+
 /// One call as the user's code gets it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Call {
@@ -83,12 +90,22 @@ pub struct Outcome {
     /// Why the call has failed, also where the reply tells that in the code's own way.
     pub failure: Option<String>,
     pub effects: Effects,
+    /// Whether the code could not read the message, so that the call never began.
+    pub is_unreadable: bool,
 }
 
 impl Outcome {
+    pub fn succeeded(reply: Bytes, effects: Effects) -> Self {
+        Self { reply: Ok(reply), failure: None, effects, is_unreadable: false }
+    }
+
     /// Of a call that has changed nothing.
     pub fn failed(error: Error) -> Self {
-        Self { failure: Some(error.to_string()), reply: Err(error), effects: Effects::default() }
+        Self { failure: Some(error.to_string()), reply: Err(error), effects: Effects::default(), is_unreadable: false }
+    }
+
+    pub fn unreadable(error: Error) -> Self {
+        Self { is_unreadable: true, ..Self::failed(error) }
     }
 }
 

@@ -33,7 +33,7 @@ pub struct ActorProgram {
     pub command: String,
     pub memory_bytes_max: u64,
     pub needs: ProgramNeeds,
-    /// How long a turn may take.
+    /// How long a call may take.
     pub timeout_ms: u64,
     /// By this a client tells whether it has the same code.
     pub digest: String,

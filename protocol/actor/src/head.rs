@@ -160,6 +160,14 @@ impl Head {
         senders.into_iter().take(count).map(|(sender, number)| (sender.clone(), *number)).collect()
     }
 
+    /// Records that a sender's letters after `last_taken` have not arrived after all.
+    pub(crate) fn rewind_sender(&mut self, sender: &SenderId, last_taken: Option<u64>) {
+        match last_taken {
+            Some(number) => self.senders.insert(sender.clone(), number),
+            None => self.senders.remove(sender),
+        };
+    }
+
     pub(crate) fn reply_bytes(&self) -> usize {
         self.callers.values().map(CallerRecord::bytes).sum()
     }

@@ -12,8 +12,10 @@ mod head;
 mod shipped;
 mod turn;
 
-pub use call::{AlarmChange, Batch, Call, CallerId, Delivery, Effects, Input, Letter, Outcome, Replies, SenderId};
+pub use call::{
+    AlarmChange, Batch, Call, CallerId, Delivery, Effects, Input, Letter, Outcome, Replies, SenderId, UnreadableLetter,
+};
 pub use class::{ActorClass, ActorCode, ActorProgram, Creation, check_name};
 pub use head::{Alarm, Head, Marker, QueuedLetter};
 pub use shipped::{CodeSource, ShippedCode, ShippedFiles};
-pub use turn::{Budget, FinishedTurn, Turn, TurnRefusal};
+pub use turn::{Budget, FinishedTurn, Progress, RUN_SLICE, Turn, TurnRefusal};

@@ -1,14 +1,18 @@
 //! One change of an actor: the calls that have waited for it, and the head that follows.
 
+mod progress;
+
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
 use shoal_types::{Caller, Error, ObjectName, Result};
 
+pub use self::progress::{Progress, RUN_SLICE};
 use crate::head::CallerRecord;
 use crate::{
     ActorClass, Alarm, AlarmChange, Batch, Call, CallerId, Delivery, Head, Input, Outcome, QueuedLetter, Replies,
-    SenderId,
+    SenderId, UnreadableLetter,
 };
 
 const STATE_BYTES_MAX: usize = 16 << 20;
@@ -29,11 +33,24 @@ pub struct Turn {
     next: Head,
     now_ms: u64,
     calls: Vec<Call>,
-    /// For each call, whose it is, and what it is called if nobody waits for its reply.
-    origins: Vec<(Caller, Option<String>)>,
+    /// The owner and the origin of each call.
+    origins: Vec<(Caller, Origin)>,
     /// For each batch, where its replies come from.
     batches: Vec<Result<BatchSource, TurnRefusal>>,
     must_write: bool,
+}
+
+#[derive(Debug)]
+enum Origin {
+    /// A client, which gets the reply.
+    Client,
+    /// `previous` is the number of the sender's letter before this one, if the actor remembers it.
+    Letter {
+        sender: SenderId,
+        number: u64,
+        previous: Option<u64>,
+    },
+    Alarm(Alarm),
 }
 
 #[derive(Debug, Clone)]
@@ -58,6 +75,10 @@ pub struct FinishedTurn {
     pub next: Option<Head>,
     /// For each batch, in their order.
     pub replies: Vec<Result<Replies, TurnRefusal>>,
+    /// The senders whose letters were not all taken.
+    pub unreadable: BTreeMap<SenderId, UnreadableLetter>,
+    /// The time of an alarm that stays set, because its run has failed without any effect.
+    pub failed_alarm_ms: Option<u64>,
 }
 
 /// What the calls of a turn may still add to a head.
@@ -95,7 +116,12 @@ impl Turn {
 
     pub fn construct(&mut self, arguments: Bytes) {
         self.must_write = true;
-        self.push(format!("new-{:x}", self.next.id), Input::Construct(arguments), self.next.owner.clone(), None);
+        self.push(
+            format!("new-{:x}", self.next.id),
+            Input::Construct(arguments),
+            self.next.owner.clone(),
+            Origin::Client,
+        );
     }
 
     pub fn replace_class(&mut self, class: ActorClass) {
@@ -111,7 +137,7 @@ impl Turn {
             let (first, caller) = (self.calls.len(), u128::from_be_bytes(batch.caller));
             for (at, message) in batch.messages.iter().enumerate() {
                 let id = format!("{caller:032x}-{}-{at}", batch.number);
-                self.push(id, Input::Message(message.clone()), owner.clone(), None);
+                self.push(id, Input::Message(message.clone()), owner.clone(), Origin::Client);
             }
             Ok(BatchSource::Run { caller: batch.caller, number: batch.number, calls: first..self.calls.len() })
         });
@@ -122,10 +148,9 @@ impl Turn {
     pub fn add_delivery(&mut self, Delivery { sender, messages }: &Delivery, owner: &Caller) {
         for (number, message) in messages {
             if self.next.senders.get(sender).is_none_or(|last| last < number) {
-                self.next.senders.insert(sender.clone(), *number);
-                self.must_write = true;
-                let (id, what) = (format!("{:x}-{number}", sender.1), format!("a call from '{}'", sender.0));
-                self.push(id, Input::Message(message.clone()), owner.clone(), Some(what));
+                let previous = self.next.senders.insert(sender.clone(), *number);
+                let origin = Origin::Letter { sender: sender.clone(), number: *number, previous };
+                self.push(format!("{:x}-{number}", sender.1), Input::Message(message.clone()), owner.clone(), origin);
             }
         }
     }
@@ -135,25 +160,27 @@ impl Turn {
         self.next.senders.remove(sender);
     }
 
-    /// Drops the letters for an actor up to a number. It has taken them, or has refused them for good.
+    /// Drops the letters for an actor up to a number, and records why it has refused those or the next one.
     pub fn delivered(&mut self, to: &ObjectName, last: u64, refusal: Option<&Error>) {
         let before = self.next.outbox.len();
         self.next.outbox.retain(|queued| queued.letter.to != *to || queued.number > last);
         self.must_write |= self.next.outbox.len() < before;
         if let Some(error) = refusal {
+            let earlier = self.next.failure.take();
             self.next.note_failure(&format!("a call to '{to}'"), &error.to_string());
+            self.must_write |= self.next.failure != earlier;
         }
     }
 
     /// Takes the alarm away. It rings, unless the key that has set it has ended in this way.
     pub fn ring(&mut self, ending: Option<&str>) {
-        let Some(Alarm { at_ms, owner }) = self.next.alarm.take() else { return };
+        let Some(alarm) = self.next.alarm.take() else { return };
         self.must_write = true;
         match ending {
             Some(ending) => self.next.note_failure("its alarm has ended", ending),
             None => {
-                let id = format!("alarm-{:x}-{at_ms}", self.next.id);
-                self.push(id, Input::Alarm, owner, Some("its alarm".into()));
+                let id = format!("alarm-{:x}-{}", self.next.id, alarm.at_ms);
+                self.push(id, Input::Alarm, alarm.owner.clone(), Origin::Alarm(alarm));
             }
         }
     }
@@ -162,9 +189,36 @@ impl Turn {
     pub fn finish(mut self, state: Bytes, outcomes: Vec<Outcome>) -> FinishedTurn {
         let (mut is_changed, mut replies) = (self.must_write || state != self.next.state, Replies::new());
         self.next.state = state;
-        for (Outcome { reply, failure, effects }, (owner, what)) in outcomes.into_iter().zip(self.origins) {
-            if let Some((what, why)) = what.zip(failure) {
-                self.next.note_failure(&what, &why);
+        let mut unreadable = BTreeMap::new();
+        let mut failed_alarm_ms = None;
+        for (outcome, (owner, origin)) in outcomes.into_iter().zip(self.origins) {
+            let Outcome { reply, failure, effects, is_unreadable } = outcome;
+            let has_run = reply.is_ok();
+            replies.push(reply);
+            match origin {
+                Origin::Client => {}
+                Origin::Letter { sender, number, previous } if is_unreadable => {
+                    unreadable.entry(sender).or_insert_with_key(|sender| {
+                        self.next.rewind_sender(sender, previous);
+                        UnreadableLetter { number, reason: failure.unwrap_or_default() }
+                    });
+                    continue;
+                }
+                Origin::Letter { sender, .. } => {
+                    is_changed = true;
+                    if let Some(why) = failure {
+                        self.next.note_failure(&format!("a call from '{}'", sender.0), &why);
+                    }
+                }
+                Origin::Alarm(alarm) => {
+                    if let Some(why) = failure {
+                        self.next.note_failure("its alarm", &why);
+                    }
+                    if !has_run {
+                        failed_alarm_ms = Some(alarm.at_ms);
+                        self.next.alarm = Some(alarm);
+                    }
+                }
             }
             is_changed |= !effects.letters.is_empty();
             for letter in effects.letters {
@@ -180,7 +234,6 @@ impl Turn {
                 }
             }
             self.next.owner = owner;
-            replies.push(reply);
         }
         let mut reply = |source: BatchSource| match source {
             BatchSource::Known(known) => known,
@@ -194,7 +247,7 @@ impl Turn {
             }
         };
         let replies = self.batches.into_iter().map(|source| source.map(&mut reply)).collect();
-        FinishedTurn { next: is_changed.then_some(self.next), replies }
+        FinishedTurn { next: is_changed.then_some(self.next), replies, unreadable, failed_alarm_ms }
     }
 
     /// What a batch gets without being run; `None` if it is to run.
@@ -220,9 +273,9 @@ impl Turn {
         }
     }
 
-    fn push(&mut self, id: String, input: Input, owner: Caller, what: Option<String>) {
+    fn push(&mut self, id: String, input: Input, owner: Caller, origin: Origin) {
         self.calls.push(Call { id, input });
-        self.origins.push((owner, what));
+        self.origins.push((owner, origin));
     }
 }
 

@@ -111,6 +111,8 @@ class StoredActor(_Listed):
     unsent: int
     #: The last failure of an alarm, or of a call between actors.
     failure: str | None
+    #: The receivers of its oldest unsent calls, at most ten.
+    unsent_to: tuple[str, ...] = ()
 
     _names = ("name", "class", "bytes", "changed", "failure")
     _right_aligned = (False, False, True, False, False)
@@ -146,8 +148,9 @@ def job_of(view: dict[str, Any]) -> Job:
 
 def stored_actor_of(view: Mapping[str, Any]) -> StoredActor:
     changed, alarm = _time(view["changed_ms"]), None if view["alarm_ms"] is None else _time(view["alarm_ms"])
+    unsent_to = tuple(view.get("unsent_to", ()))
     return StoredActor(
-        view["name"], view["class"], view["state_bytes"], changed, alarm, view["unsent"], view["failure"]
+        view["name"], view["class"], view["state_bytes"], changed, alarm, view["unsent"], view["failure"], unsent_to
     )
 
 

@@ -147,11 +147,39 @@ class Mesh(Session):
         the result leaves, and each call counts once. An actor keeps its code and options, unless ``replace_code``.
         A call may take ``timeout`` seconds. The other options are those of :meth:`actor`.
         """
-        from ._named_actors.opening import open_actor
+        from ._named_actors.opening import ActorOptions, open_actor
 
         self._refuse_in_transaction("a named actor")
-        needs: dict[str, Any] = {"packages": packages, "gpus": gpus, "memory": memory, "labels": labels}
-        return open_actor(self, cls, name, args, kwargs, replace_code=replace_code, timeout=timeout, **needs)
+        options = ActorOptions(timeout, packages, gpus, memory, labels)
+        return open_actor(self, cls, name, args, kwargs, replace_code, options)
+
+    def replace_actor_code(
+        self,
+        cls: type,
+        prefix: str,
+        /,
+        *,
+        timeout: float = 300,
+        packages: Packages | None = None,
+        gpus: float | None = None,
+        memory: int | None = None,
+        labels: Mapping[str, str] | None = None,
+    ) -> list[str]:
+        """Replaces the code and options of all actors of this class whose names begin with ``prefix``.
+
+        It returns their names. If it fails for some, it replaces the others and then raises. It is safe to repeat.
+        """
+        from ._named_actors.opening import ActorOptions, replace_code_under
+
+        self._refuse_in_transaction("a named actor")
+        return replace_code_under(self, cls, prefix, ActorOptions(timeout, packages, gpus, memory, labels))
+
+    def discard_unreadable_calls(self, sender: str, receiver: str) -> int:
+        """Discards the calls between two named actors that the receiver's code cannot read, and returns their number."""
+        total = 0
+        while discarded := self._json("DELETE", f"unreadable-calls/{quote(sender)}", {"to": receiver})["discarded"]:
+            total += discarded
+        return total
 
     def named_actors(self, prefix: str = "") -> Listing[StoredActor]:
         """The named actors whose names begin so, awake or asleep."""

@@ -56,6 +56,12 @@ struct ProgramView {
     labels: String,
 }
 
+/// The answer to `DELETE /v1/unreadable-calls/NAME`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct DiscardView {
+    pub(crate) discarded: u64,
+}
+
 /// The values are the replies; that of a failed call is empty.
 #[derive(Serialize)]
 struct AnswerView {
@@ -73,6 +79,16 @@ pub(crate) struct ListParameters {
 
 impl RouteParameters for ListParameters {
     const USAGE: &'static [&'static str] = &["prefix=TEXT", "after=NAME"];
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct DiscardParameters {
+    to: String,
+}
+
+impl RouteParameters for DiscardParameters {
+    const USAGE: &'static [&'static str] = &["to=NAME"];
 }
 
 pub(crate) async fn call(
@@ -131,6 +147,14 @@ pub(crate) async fn remove(
 ) -> Result<StatusCode, ErrorReply> {
     peer.remove_named_actor(&name).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+pub(crate) async fn discard(
+    QueryString(asked): QueryString<DiscardParameters>,
+    AsCaller(peer): AsCaller,
+    Path(name): Path<String>,
+) -> Result<Json<DiscardView>, ErrorReply> {
+    Ok(Json(DiscardView { discarded: peer.discard_unreadable_calls(&name, &asked.to).await? }))
 }
 
 /// A key without the rights makes the peer hold no body.

@@ -33,7 +33,7 @@ pub trait Actor: Value + Default {
 
     fn handle(&mut self, message: Self::Message, context: &mut ActorContext) -> Self::Reply;
 
-    /// Is called once the time of [`ActorContext::set_alarm`] has come.
+    /// Is called once the time of [`ActorContext::set_alarm`] has come. After a panic or a timeout it is called again.
     fn alarm(&mut self, _context: &mut ActorContext) {}
 
     /// Makes this version of a state that an earlier one has stored.

@@ -110,8 +110,8 @@ impl TaskCompute {
 
     /// What runs the program's own actors.
     pub fn actor_runner(&self) -> Arc<dyn ActorRunner> {
-        let TaskComputeConfig { tasks, threads, .. } = &self.0.config;
-        Arc::new(ActorTypes { bodies: tasks.actors.clone(), threads: threads.clone() })
+        let TaskComputeConfig { tasks, threads, clock, .. } = &self.0.config;
+        Arc::new(ActorTypes { bodies: tasks.actors.clone(), threads: threads.clone(), clock: clock.clone() })
     }
 
     /// The bytes that have found no room in memory since the peer started.

@@ -78,6 +78,8 @@ async fn calls_at_all_peers_count_once_and_a_panic_changes_nothing() {
 
     call(&peers[1], Order::Ring).await.unwrap();
     wait_until("the alarm", async || call(&peers[2], Order::Add(0)).await.unwrap() == 1_100).await;
+    assert_eq!(peers[2].replace_actor_code::<Counter>("shop/").await.unwrap(), ["shop/visits"]);
+    assert_eq!(peers[2].discard_unreadable_calls("shop/visits", "shop/other").await.unwrap(), 0);
     peers[2].remove_actor("shop/visits").await.unwrap();
     assert_eq!(peers[0].named_actors("").await.unwrap(), []);
     assert_eq!(call(&peers[2], Order::Add(1)).await.unwrap(), 1);

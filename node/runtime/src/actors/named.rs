@@ -7,8 +7,10 @@
 //! ```
 
 mod activation;
+mod backoff;
 mod code_collection;
 mod code_records;
+mod discarding;
 mod listing;
 mod outbox;
 mod program;
@@ -28,7 +30,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::channel::mpsc::UnboundedSender;
 use serde::{Deserialize, Serialize};
-use shoal_actor::{ActorClass, Batch, Call, Creation, Delivery, Outcome, Replies, ShippedCode, ShippedFiles};
+use shoal_actor::{
+    ActorClass, Batch, Call, Creation, Delivery, Outcome, Replies, ShippedCode, ShippedFiles, UnreadableLetter,
+};
 use shoal_cluster::common::node::Node;
 use shoal_messages::Capability;
 use shoal_objects::gc::Gc;
@@ -91,6 +95,11 @@ pub enum ActorWork {
     Letters(Delivery),
     /// The actor gets the class of the creation, and keeps its state.
     ReplaceCode,
+    /// The actor drops its letters for `to` up to the number `last`.
+    DropLetters {
+        to: ObjectName,
+        last: u64,
+    },
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -115,6 +124,8 @@ enum Refusal {
     Busy(Error),
     /// It has failed, perhaps after the write.
     Failed(Error),
+    /// It has taken the letters before this one, which its code cannot read.
+    Unreadable(UnreadableLetter),
 }
 
 type HostAnswer = Result<ActorAnswer, Refusal>;
@@ -187,7 +198,7 @@ impl ActorRequest {
         let messages: usize = match &self.work {
             ActorWork::Calls(batch) => batch.messages.iter().map(|it| it.len() + 128).sum(),
             ActorWork::Letters(delivery) => delivery.messages.iter().map(|(_, it)| it.len() + 128).sum(),
-            ActorWork::ReplaceCode => 0,
+            ActorWork::ReplaceCode | ActorWork::DropLetters { .. } => 0,
         };
         let files = self.files.as_ref().map_or(0, |files| files.description.len() + size_of_val(&files.chunks[..]));
         1024 + messages + files + self.creation.as_ref().map_or(0, |creation| creation.arguments.len())
@@ -202,13 +213,20 @@ impl ActorRequest {
 
 impl Refusal {
     fn into_error(self) -> Error {
-        let (Self::Rejected(error)
-        | Self::Unfit(error)
-        | Self::OtherKind(error)
-        | Self::Busy(error)
-        | Self::Failed(error)) = self;
-        error
+        match self {
+            Self::Rejected(error)
+            | Self::Unfit(error)
+            | Self::OtherKind(error)
+            | Self::Busy(error)
+            | Self::Failed(error) => error,
+            Self::Unreadable(letter) => unreadable(&letter),
+        }
     }
+}
+
+fn unreadable(letter: &UnreadableLetter) -> Error {
+    let what = format!("it was held back for newer code, because the receiver could not read it: {}", letter.reason);
+    Error::invalid(what, "")
 }
 
 fn no_actor(name: &ObjectName) -> Error {

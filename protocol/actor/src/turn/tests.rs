@@ -23,10 +23,10 @@ fn run(head: &mut Head, now_ms: u64, fill: impl FnOnce(&mut Turn)) -> (bool, Vec
         if let Input::Message(message) = &call.input {
             state.extend_from_slice(message);
         }
-        Outcome { reply: Ok(state.clone().into()), failure: None, effects: Effects::default() }
+        Outcome::succeeded(state.clone().into(), Effects::default())
     };
     let outcomes = turn.calls().iter().map(call).collect();
-    let FinishedTurn { next, replies } = turn.finish(state.into(), outcomes);
+    let FinishedTurn { next, replies, .. } = turn.finish(state.into(), outcomes);
     (next.map(|next| *head = Head::decode(&next.encode().unwrap()).unwrap()).is_some(), replies)
 }
 
@@ -98,7 +98,7 @@ fn letters_leave_in_order_and_count_once() {
     let mut turn = Turn::new(&sender, 1);
     turn.construct(Bytes::new());
     let effects = Effects { letters: vec![letter("a"), letter("b")], ..Effects::default() };
-    let sender = turn.finish(Bytes::new(), vec![Outcome { reply: Ok(Bytes::new()), failure: None, effects }]).next;
+    let sender = turn.finish(Bytes::new(), vec![Outcome::succeeded(Bytes::new(), effects)]).next;
     let mut sender = sender.unwrap();
     let (both, _) = sender.delivery(&from, &to).unwrap();
     let one = Delivery { messages: both.messages[..1].to_vec(), ..both.clone() };
@@ -116,8 +116,67 @@ fn a_call_beyond_a_limit_or_its_bucket_is_refused() {
     let sends = |to: &str, count| {
         let letter = Letter { to: name(to), class: class(), arguments: None, message: Bytes::new() };
         let effects = Effects { letters: vec![letter; count], ..Effects::default() };
-        budget.after(&name("b/x"), b"", &[Outcome { reply: Ok(Bytes::new()), failure: None, effects }]).is_ok()
+        budget.after(&name("b/x"), b"", &[Outcome::succeeded(Bytes::new(), effects)]).is_ok()
     };
     assert_eq!([sends("b/y", LETTERS_MAX), sends("b/y", LETTERS_MAX + 1), sends("c/y", 1)], [true, false, false]);
     assert!(budget.after(&name("b/x"), &vec![0; STATE_BYTES_MAX + 1], &[]).is_err());
+}
+
+/// Delivers one letter for each character, to code that cannot read `unknown`. Returns the numbers of those refused.
+fn deliver(head: &mut Head, unknown: u8, senders: &[(&str, &'static str)]) -> Vec<u64> {
+    let mut turn = Turn::new(head, 1);
+    for (sender, text) in senders {
+        let messages = (1..).zip(text.as_bytes().chunks(1).map(Bytes::from_static)).collect();
+        turn.add_delivery(&Delivery { sender: (name(sender), 1), messages }, &Caller::Owner);
+    }
+    let mut state = head.state.to_vec();
+    let mut progress = Progress::new(&turn);
+    while let [Call { input: Input::Message(message), .. }, ..] = progress.next_calls(usize::MAX) {
+        if message[0] == unknown {
+            progress.record(vec![Outcome::unreadable(Error::invalid("unknown", ""))]);
+        } else {
+            state.push(message[0]);
+            progress.record(vec![Outcome::succeeded(Bytes::new(), Effects::default())]);
+        }
+    }
+    let outcomes = progress.into_outcomes();
+    let finished = turn.finish(state.into(), outcomes);
+    if let Some(next) = finished.next {
+        *head = next;
+    }
+    finished.unreadable.values().map(|letter| letter.number).collect()
+}
+
+#[test]
+fn an_unreadable_letter_holds_up_only_its_sender_and_counts_once_with_newer_code() {
+    let mut head = Head::new(1, class(), Caller::Owner, 1);
+    let senders = [("b/1", "a?b"), ("b/2", "?c"), ("b/3", "de"), ("b/1", "a?bf")];
+    assert_eq!(deliver(&mut head, b'?', &senders), [2, 1]);
+    assert_eq!(head.state, "ade");
+
+    let waiting = head.clone();
+    assert_eq!(deliver(&mut head, b'?', &senders), [2, 1]);
+    assert_eq!(head, waiting);
+
+    assert!(deliver(&mut head, 0, &senders).is_empty());
+    assert_eq!(head.state, "ade?b?cf");
+}
+
+#[test]
+fn an_alarm_stays_set_only_if_its_run_had_no_effect_and_no_later_call_changes_it() {
+    let alarm_after = |ringing: Outcome, later: AlarmChange| {
+        let mut head = Head::new(1, class(), Caller::Owner, 1);
+        head.alarm = Some(Alarm { at_ms: 5, owner: Caller::Owner });
+        let mut turn = Turn::new(&head, 9);
+        turn.ring(None);
+        turn.add_batch(&batch(&head, 1, 1, "a"), &Caller::Owner);
+        let later = Outcome::succeeded(Bytes::new(), Effects { alarm: later, ..Effects::default() });
+        turn.finish(Bytes::new(), vec![ringing, later]).next.unwrap().alarm.map(|alarm| alarm.at_ms)
+    };
+    let crashed = || Outcome::failed(Error::invalid("crashed", ""));
+    let raised = Outcome { failure: Some("raised".into()), ..Outcome::succeeded(Bytes::new(), Effects::default()) };
+    assert_eq!(alarm_after(crashed(), AlarmChange::Keep), Some(5));
+    assert_eq!(alarm_after(crashed(), AlarmChange::Cancel), None);
+    assert_eq!(alarm_after(crashed(), AlarmChange::Set { at_ms: 20 }), Some(20));
+    assert_eq!(alarm_after(raised, AlarmChange::Keep), None);
 }

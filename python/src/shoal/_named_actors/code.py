@@ -27,8 +27,9 @@ from .handle import NamedActor
 from .pickling import Key, dump, reduce_class
 
 #: The modules of this package that the process imports.
-_MODULES = """_classes _error _own_modules _named_actors/__init__ _named_actors/context _named_actors/handle
-_named_actors/parts _named_actors/pickling _named_actors/turns _worker/__init__ _worker/__main__ _worker/classes
+_MODULES = """_classes _error _own_modules _named_actors/__init__ _named_actors/class_attributes
+_named_actors/context _named_actors/handle _named_actors/parts _named_actors/pickling _named_actors/printing
+_named_actors/turns _worker/__init__ _worker/__main__ _worker/classes
 _worker/context _worker/control _worker/import_guard _worker/imports _worker/module_table _worker/outcomes
 _worker/refusal _worker/scope _worker/wire"""
 

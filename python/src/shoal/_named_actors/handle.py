@@ -12,6 +12,11 @@ from .._error import Error
 #: The special methods that can be called by their names. Python would call others, such as ``__reduce__``, by itself.
 SPECIAL_METHODS = ("__call__", "__contains__", "__delitem__", "__getitem__", "__len__", "__next__", "__setitem__")
 
+#: Among the methods of a handle, it stands for any public one.
+ANY_METHOD = "*"
+#: The call that asks an actor for the classes that its state contains and its code does not.
+LIST_OUTSIDE_CLASSES = "<outside classes>"
+
 
 class Address(NamedTuple):
     """All that a handle is."""
@@ -28,6 +33,8 @@ Post = Callable[[Address, str, tuple[Any, ...], dict[str, Any]], Future[Any]]
 
 #: How the handles that are being unpickled make their calls.
 loading_post: ContextVar[Post] = ContextVar("loading_post")
+#: Set while an actor's code is replaced. The new code may call methods that its stored handles do not list yet.
+opening_handles: ContextVar[bool] = ContextVar("opening_handles", default=False)
 
 
 class NamedActor:
@@ -44,7 +51,7 @@ class NamedActor:
 
     def __getattr__(self, method: str) -> Callable[..., Future[Any]]:
         address = self.__address
-        if method not in address.methods:
+        if method not in address.methods and (ANY_METHOD not in address.methods or method.startswith("_")):
             raise AttributeError(f"the actor '{address.name}' has no method '{method}'; only methods read its state")
         return partial(_call, self.__post, address, method)
 
@@ -55,7 +62,7 @@ class NamedActor:
         raise AttributeError(f"'{name}' cannot be set: only its methods change an actor")
 
     def __dir__(self) -> list[str]:
-        return list(self.__address.methods)
+        return [name for name in self.__address.methods if name != ANY_METHOD]
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, NamedActor) and other.__address.name == self.__address.name
@@ -100,8 +107,11 @@ def _call(post: Post, address: Address, method: str, /, *args: Any, **kwargs: An
     return post(address, method, args, kwargs)
 
 
-def _restore(*address: Any) -> NamedActor:
-    return NamedActor(Address(*address), loading_post.get(_post_by_default))
+def _restore(*fields: Any) -> NamedActor:
+    address = Address(*fields)
+    if opening_handles.get() and ANY_METHOD not in address.methods:
+        address = address._replace(methods=(*address.methods, ANY_METHOD))
+    return NamedActor(address, loading_post.get(_post_by_default))
 
 
 def _post_by_default(address: Address, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Future[Any]:

@@ -66,6 +66,16 @@ def forget_brought() -> None:
     _brought.clear()
 
 
+def brought_classes() -> list[str]:
+    """Names the classes that the state contains with their own definitions, because the code lacks them."""
+    return sorted({its.__qualname__.rpartition("<locals>.")[2] for its in _brought.values() if _has_methods(its)})
+
+
+def _has_methods(kind: type) -> bool:
+    kinds = types.FunctionType, property, classmethod, staticmethod
+    return any(name[0] != "_" and isinstance(its, kinds) for name, its in vars(kind).items())
+
+
 def class_named(name: str) -> type | None:
     """The class of the code that an actor of this class name has. A subclass may be called like its base."""
     found = (its for key, its in reversed(code_classes.items()) if key[1].rpartition("<locals>.")[2] == name)

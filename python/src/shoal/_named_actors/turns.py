@@ -9,16 +9,17 @@ import io
 import os
 import pickle
 import sys
+import time
 import traceback
 import types
-from contextlib import redirect_stderr, redirect_stdout
-from typing import Any
+from typing import Any, Callable
 
 from .._worker import classes, scope  # noqa: F401, pickles name their hooks
-from . import context
-from .handle import loading_post
+from . import context, printing
+from .class_attributes import changed_attribute, snapshot_attributes
+from .handle import LIST_OUTSIDE_CLASSES, loading_post, opening_handles
 from .parts import LENGTH, decode_parts, encode_parts
-from .pickling import class_named, code_classes, dump, forget_brought, load_code
+from .pickling import brought_classes, class_named, code_classes, dump, forget_brought, load_code
 
 #: So many last letters of what a call prints go back to its caller.
 PRINTED_LETTERS_MAX = 4096
@@ -29,6 +30,7 @@ def main(code: bytes) -> None:
     turns, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     os.dup2(2, 1)
+    printing.replace_standard_streams()
     loading_post.set(context.send_letter)
     modules = scope.Scope({}).__enter__()
     load_code(lambda: modules.load(pickle.loads(code)))
@@ -38,28 +40,41 @@ def main(code: bytes) -> None:
 
 
 def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
-    """A state that cannot be read or written ends the process. The peer then finds the call that is to blame."""
+    """Runs the first calls of a turn. The peer sends the others again.
+
+    A state that cannot be read or written ends the process. The peer then finds the call that is to blame.
+    """
+    # A peer of 0.5.0 sends no slice, and needs all calls answered.
+    until = time.monotonic() + turn["slice_ms"] / 1000 if "slice_ms" in turn else None
     clock = context.mesh_clock(turn["now_ms"])
     forget_brought()
     cls = class_named(turn["class"])
     if cls is None:
         sys.exit(f"the code has no class {turn['class']}")
+    # The state of a turn without calls is stored only when the code is replaced.
+    opening_handles.set(not turn["calls"])
     actor = _load_state(values.pop(0), turn["name"]) if turn["has_state"] else None
-    views, results, shared = [], [], _class_attributes(cls)
+    own_classes = [its for its in cls.__mro__ if any(its is other for other in code_classes.values())]
+    views, results, shared = [], [], snapshot_attributes(own_classes)
     for (call_id, kind), value in zip(turn["calls"], values):
         call = context.current = context.ActorContext(turn["name"], call_id, cls, clock)
         printed, failure = io.StringIO(), None
+        method = None
+        is_unreadable = False
         try:
-            with redirect_stdout(printed), redirect_stderr(printed):
+            with printing.capture(printed):
                 if kind == "construct":
                     args, kwargs = pickle.loads(value)
                     actor, result = cls(*args, **kwargs), None
                 else:
-                    result = _call_method(actor, *(("alarm", (), {}) if kind == "alarm" else pickle.loads(value)))
+                    name, args, kwargs = ("alarm", (), {}) if kind == "alarm" else pickle.loads(value)
+                    method = brought_classes if name == LIST_OUTSIDE_CLASSES else getattr(actor, name)
+                    result = _call_method(method, args, kwargs)
             outcome: tuple[bytes, str | None] = dump(result), None
         except BaseException as error:  # noqa: BLE001, it is the outcome
             failure = traceback.format_exception_only(type(error), error)[-1].strip()
             outcome = _dump_exception(error), _describe(error)
+            is_unreadable = kind == "message" and (method is None or _has_refused_arguments(method, error))
         finally:
             context.current = None
         results.append(dump((*outcome, printed.getvalue()[-PRINTED_LETTERS_MAX:])))
@@ -68,32 +83,27 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
             letters.append({"to": address.name, "class": address.class_name, "has_arguments": bool(address.arguments)})
             results += filter(None, (address.arguments, message))
         failure = failure and failure.encode(errors="replace").decode()
-        views.append(
-            {"failure": failure, "letters": letters, "sets_alarm": call._sets_alarm, "alarm_ms": call._alarm_ms}
-        )
-    if changed := [name for name, its in _class_attributes(cls).items() if shared.get(name) != its]:
+        alarm = {"sets_alarm": call._sets_alarm, "alarm_ms": call._alarm_ms}
+        views.append({"failure": failure, "letters": letters, "is_unreadable": is_unreadable, **alarm})
+        if until is not None and (is_unreadable or time.monotonic() >= until):
+            break
+    if changed := changed_attribute(own_classes, shared):
         sys.exit(
-            f"'{changed[0]}' belongs to the class, which is not stored, so the call has changed nothing\n"
+            f"'{changed}' belongs to the class, which is not stored, so the call has changed nothing\n"
             "set it in __init__; or, if it is a cache, begin its name with an underscore"
         )
     return encode_parts({"calls": views}, [_dump_state(actor, turn["name"]), *results])
 
 
-def _class_attributes(cls: type) -> dict[str, object]:
-    """Tells whether a public attribute of the actor's classes was replaced, or has got other items."""
-
-    def identity(value: Any) -> object:
-        items = (
-            [*value, *value.values()] if isinstance(value, dict) else value if isinstance(value, (list, set)) else ()
-        )
-        return id(value), list(map(id, items))
-
-    own = [its for its in cls.__mro__ if any(its is other for other in code_classes.values())]
-    return {name: identity(value) for its in own for name, value in vars(its).items() if name[0] != "_"}
+def _has_refused_arguments(method: Callable[..., Any], error: BaseException) -> bool:
+    """Whether the arguments do not fit the method's parameters, so that its body has not begun."""
+    *_, (innermost, _) = traceback.walk_tb(error.__traceback__)
+    is_python = isinstance(getattr(method, "__func__", method), types.FunctionType)
+    return is_python and isinstance(error, TypeError) and innermost.f_code is _call_method.__code__
 
 
-def _call_method(actor: Any, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-    result = getattr(actor, method)(*args, **kwargs)
+def _call_method(method: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+    result = method(*args, **kwargs)
     if isinstance(result, types.CoroutineType):
         import asyncio
 

@@ -1,3 +1,4 @@
+mod deployment;
 mod shipped;
 
 use std::collections::BTreeSet;

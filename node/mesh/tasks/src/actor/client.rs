@@ -89,6 +89,15 @@ impl ActorClient {
         lock(&self.versions).retain(|known, _| known.as_str() != name);
     }
 
+    /// Offers this program's code to an actor without calling it.
+    pub async fn offer_code<A: Actor>(&self, name: &str) -> Result<()> {
+        let mut request = request_for::<A>(check_name(name)?);
+        if let Some(shipping) = self.shipping.get() {
+            shipping.attach_code(&mut request).await?;
+        }
+        self.ask(request).await.map(drop)
+    }
+
     async fn call(&self, mut request: ActorRequest, message: Bytes) -> Result<Bytes> {
         if let Some(shipping) = self.shipping.get() {
             shipping.attach_code(&mut request).await?;
@@ -157,11 +166,16 @@ impl<A: Actor> NamedActor<A> {
     /// The actor's panic; that no peer has its type; or, if the mesh fails for two minutes, one that
     /// [is an unknown outcome](Error::is_unknown_outcome). A call whose future is dropped counts once or not at all.
     pub async fn call(&self, message: A::Message) -> Result<A::Reply> {
-        let (class, message) = (class_of::<A>(), bytes_of(&message)?);
-        let request = ActorRequest::new(self.name.clone(), &class, ActorWork::Calls(Batch::default()));
-        let creation = Some(Creation { class, arguments: Bytes::new() });
-        decode(&self.client.call(ActorRequest { creation, ..request }, message).await?)
+        let message = bytes_of(&message)?;
+        decode(&self.client.call(request_for::<A>(self.name.clone()), message).await?)
     }
+}
+
+/// Builds a request without calls, which creates the actor if necessary.
+fn request_for<A: Actor>(name: ObjectName) -> ActorRequest {
+    let class = class_of::<A>();
+    let request = ActorRequest::new(name, &class, ActorWork::Calls(Batch::default()));
+    ActorRequest { creation: Some(Creation { class, arguments: Bytes::new() }), ..request }
 }
 
 impl<A> Clone for NamedActor<A> {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_actor::{ActorClass, ActorCode, Call, Effects, Input, Outcome};
+use shoal_actor::{ActorClass, ActorCode, Call, Effects, Input, Outcome, RUN_SLICE};
+use shoal_ports::Clock;
 use shoal_runtime::{ActorRunner, TurnInput, TurnOutput};
 use shoal_types::{Error, Result};
 
@@ -15,17 +16,21 @@ use crate::TaskThreads;
 use crate::encoding::decode;
 use crate::panics::{Unwind, catch_unwind};
 
+/// Tells whether a run may begin another call.
+type HasTime<'a> = dyn Fn() -> bool + 'a;
+
 /// The code of one type of actors.
 #[derive(Clone, Copy)]
 pub(crate) struct ActorBody {
     pub(crate) class: &'static str,
     pub(crate) version: u32,
-    run: fn(TurnInput) -> Result<TurnOutput>,
+    run: fn(TurnInput, &HasTime<'_>) -> Result<TurnOutput>,
 }
 
 pub(crate) struct ActorTypes {
     pub(crate) bodies: Vec<ActorBody>,
     pub(crate) threads: Arc<dyn TaskThreads>,
+    pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl ActorBody {
@@ -47,7 +52,12 @@ impl ActorRunner for ActorTypes {
         let (body, name) = (self.bodies.iter().find(|body| body.class == turn.class.name).copied(), turn.name.clone());
         let shipped = turn.class.code.shipped().map(|_| (turn.class.code.clone(), self.bodies.clone()));
         let (done, outcome) = oneshot::channel();
-        let run = move || body.map_or_else(|| Err(Error::bug("a turn of an unknown class")), |body| (body.run)(turn));
+        let clock = self.clock.clone();
+        let run = move || {
+            let until = clock.now() + RUN_SLICE;
+            let body = body.ok_or_else(|| Error::bug("a turn of an unknown class"))?;
+            (body.run)(turn, &|| clock.now() < until)
+        };
         let panicked = move |cause| match cause {
             Unwind::Mesh(error) => error,
             Unwind::Panic(text) => Error::invalid(format!("the actor '{name}' panicked, and is unchanged: {text}"), ""),
@@ -75,7 +85,9 @@ fn attach_code(output: &mut TurnOutput, code: &ActorCode, bodies: &[ActorBody]) 
     }
 }
 
-pub(super) fn run_turn<A: Actor>(TurnInput { name, class, state, now_ms, calls }: TurnInput) -> Result<TurnOutput> {
+/// Runs the first calls of a turn: at least one, and none after an unreadable message.
+pub(super) fn run_turn<A: Actor>(turn: TurnInput, has_time: &HasTime<'_>) -> Result<TurnOutput> {
+    let TurnInput { name, class, state, now_ms, calls } = turn;
     let mut actor = match (state.as_deref().map(split_shape), class.code.rust_version()) {
         (None, _) => A::default(),
         (Some((_, bytes)), Some(version)) if version < A::VERSION => A::upgrade(StoredState { version, bytes })?,
@@ -83,22 +95,68 @@ pub(super) fn run_turn<A: Actor>(TurnInput { name, class, state, now_ms, calls }
     };
     let mut outcomes = Vec::new();
     for Call { id: call_id, input } in calls {
+        if !outcomes.is_empty() && !has_time() {
+            break;
+        }
         let mut context =
             ActorContext { name: name.clone(), call_id, now_ms, effects: Effects::default(), failure: None };
         let reply = match input {
             Input::Construct(_) => Bytes::new(),
-            Input::Message(message) => bytes_of(&actor.handle(decode(&message)?, &mut context))?,
+            Input::Message(message) => match decode(&message) {
+                Ok(message) => bytes_of(&actor.handle(message, &mut context))?,
+                Err(error) => {
+                    outcomes.push(Outcome::unreadable(error));
+                    break;
+                }
+            },
             Input::Alarm => {
                 actor.alarm(&mut context);
                 Bytes::new()
             }
         };
         context.failure.map_or(Ok(()), Err)?;
-        outcomes.push(Outcome { reply: Ok(reply), failure: None, effects: context.effects });
+        outcomes.push(Outcome::succeeded(reply, context.effects));
     }
     // A state that cannot be read again must not be stored.
     let state = bytes_of(&actor)?;
     let decoded = decode::<A>(&state)?;
     let state = if class.code.shipped().is_some() { with_shape(&decoded, &state)? } else { state };
     Ok(TurnOutput { state, outcomes })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+    use crate::actor::class_of;
+
+    #[derive(Default, Serialize, Deserialize)]
+    struct Flags(Vec<bool>);
+
+    impl Actor for Flags {
+        const CLASS: &'static str = "Flags";
+        type Message = bool;
+        type Reply = ();
+
+        fn handle(&mut self, flag: bool, _: &mut ActorContext) {
+            self.0.push(flag);
+        }
+    }
+
+    /// Returns for each outcome whether its message was unreadable.
+    fn run(messages: &[u8], has_time: bool) -> Vec<bool> {
+        let call = |byte: &u8| Call { id: String::new(), input: Input::Message(vec![*byte].into()) };
+        let calls = messages.iter().map(call).collect();
+        let turn =
+            TurnInput { name: "b/a".parse().unwrap(), class: class_of::<Flags>(), state: None, now_ms: 0, calls };
+        run_turn::<Flags>(turn, &|| has_time).unwrap().outcomes.iter().map(|outcome| outcome.is_unreadable).collect()
+    }
+
+    #[test]
+    fn a_run_ends_at_an_unreadable_message_or_after_one_call_without_time() {
+        assert_eq!(run(&[0, 1, 0], true), [false; 3]);
+        assert_eq!(run(&[0, 7, 0], true), [false, true]);
+        assert_eq!(run(&[0, 1, 0], false), [false]);
+    }
 }

@@ -74,7 +74,7 @@ mod tests {
         let class = ActorClass { name: A::CLASS.into(), code: code.clone() };
         let state = Some(Bytes::copy_from_slice(state));
         let turn = TurnInput { name: "bank/a".parse().unwrap(), class, state, now_ms: 0, calls: Vec::new() };
-        run_turn::<A>(turn).map(|output| output.state)
+        run_turn::<A>(turn, &|| true).map(|output| output.state)
     }
 
     #[test]

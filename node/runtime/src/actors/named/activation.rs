@@ -9,11 +9,12 @@ use futures::channel::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use futures::{FutureExt, StreamExt};
-use shoal_actor::ActorClass;
+use shoal_actor::{ActorClass, Alarm};
 use shoal_cluster::common::lock;
 use shoal_types::{Caller, Error, ObjectName};
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::backoff::Backoff;
 use super::records::StoredHead;
 use super::turns::Interruption;
 use super::waker::HORIZON;
@@ -32,18 +33,18 @@ const CONFLICTS_MAX: u32 = 4;
 const CONFLICT_PAUSE_MS: u64 = 50;
 
 /// The pause after a turn has failed, before letters and alarms are tried again. It doubles with each failure.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(16);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
+pub(super) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(16);
 
 const BUSY_RETRY_MS: u64 = 200;
 
 pub(super) enum Mail {
     Request(Box<Waiting>),
-    /// The letters for an actor up to this number have arrived, or were refused for good. Without a number, they wait.
+    /// The delivery of the letters for an actor up to this number has ended.
     Delivered {
         to: ObjectName,
-        last: Option<u64>,
-        refusal: Option<Error>,
+        last: u64,
+        refusal: Option<Refusal>,
     },
 }
 
@@ -68,10 +69,14 @@ pub(super) struct Activation {
     /// The actors to which letters are on their way, and those that have taken some.
     pub(super) delivering: BTreeSet<ObjectName>,
     pub(super) delivered: BTreeMap<ObjectName, (u64, Option<Error>)>,
+    /// The actors that cannot read their next letter.
+    pub(super) held: BTreeMap<ObjectName, Backoff>,
+    /// The alarm whose last run has failed without any effect.
+    pub(super) failed_alarm: Option<Backoff>,
     /// Whether the key has ended that its letters are sent for.
     pub(super) is_paused: bool,
     /// When a turn without a request is due after a failure.
-    retry_at: Option<Duration>,
+    pub(super) retry_at: Option<Duration>,
     retry_pause: Duration,
 }
 
@@ -123,6 +128,8 @@ impl Activation {
             fit_for: None,
             delivering: BTreeSet::new(),
             delivered: BTreeMap::new(),
+            held: BTreeMap::new(),
+            failed_alarm: None,
             is_paused: false,
             retry_at: None,
             retry_pause: RETRY_PAUSE,
@@ -157,13 +164,7 @@ impl Activation {
     fn take(&mut self, mail: Mail) {
         match mail {
             Mail::Request(waiting) => self.queue.push_back(*waiting),
-            Mail::Delivered { to, last, refusal } => {
-                self.delivering.remove(&to);
-                match last {
-                    Some(last) => _ = self.delivered.insert(to, (last, refusal)),
-                    None => _ = self.retry_at.get_or_insert(self.actors.ports.clock.now() + RETRY_PAUSE),
-                }
-            }
+            Mail::Delivered { to, last, refusal } => self.end_delivery(to, last, refusal),
         }
     }
 
@@ -172,10 +173,16 @@ impl Activation {
         let clock = &self.actors.ports.clock;
         let retry = self.retry_at.map(|at| at.saturating_sub(clock.now()));
         let Some(stored) = &self.stored else { return retry };
-        let alarm =
-            stored.head.alarm.as_ref().map(|it| Duration::from_millis(it.at_ms.saturating_sub(clock.wall_ms())));
+        let alarm = stored.head.alarm.as_ref().map(|alarm| self.time_until(alarm, clock.wall_ms()));
         let delivered = (!self.delivered.is_empty()).then_some(Duration::ZERO);
         [retry, alarm.filter(|pause| *pause <= HORIZON), delivered].into_iter().flatten().min()
+    }
+
+    /// Returns the time until an alarm rings, or is tried again after a failure.
+    pub(super) fn time_until(&self, alarm: &Alarm, now_ms: u64) -> Duration {
+        let failed = self.failed_alarm.filter(|failed| failed.subject == alarm.at_ms);
+        let backoff = failed.map(|failed| failed.until.saturating_sub(self.actors.ports.clock.now()));
+        Duration::from_millis(alarm.at_ms.saturating_sub(now_ms)).max(backoff.unwrap_or_default())
     }
 
     /// Runs turns until the first requests of the queue are answered.
@@ -228,7 +235,7 @@ impl Activation {
         cached.fetch_sub(std::mem::replace(&mut self.stored, stored).as_ref().map_or(0, bytes), Relaxed);
     }
 
-    fn is_crowded(&self) -> bool {
+    pub(super) fn is_crowded(&self) -> bool {
         let actors = &self.actors;
         self.stored.is_none()
             || actors.cached_bytes.load(Relaxed) > CACHED_BYTES_MAX

@@ -1,5 +1,7 @@
 //! Lists named actors from their stored heads, whether they are awake or asleep.
 
+use std::collections::BTreeSet;
+
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_objects::objects::quota::ACTORS;
@@ -9,6 +11,7 @@ use super::NamedActors;
 
 const PAGE: u32 = 200;
 const READ_AT_ONCE: usize = 4;
+const LISTED_RECEIVERS_MAX: usize = 10;
 
 /// Named actors in the order of their names.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -33,6 +36,9 @@ pub struct NamedActorSummary {
     pub alarm_ms: Option<u64>,
     /// Its calls to other actors that have not arrived yet.
     pub unsent: u64,
+    /// The receivers of the oldest of those calls, at most ten.
+    #[serde(default)]
+    pub unsent_to: Vec<String>,
     /// The last failure of an alarm, or of a call between actors.
     pub failure: Option<String>,
 }
@@ -62,6 +68,9 @@ impl NamedActors {
 
     async fn summarize_named(&self, ObjectEntry { name, manifest, .. }: ObjectEntry) -> Result<NamedActorSummary> {
         let (changed_ms, head) = (manifest.modified_ms, self.decode_head(manifest).await?.head);
+        let mut seen = BTreeSet::new();
+        let receivers = head.outbox.iter().map(|queued| &queued.letter.to).filter(|to| seen.insert(*to));
+        let unsent_to = receivers.take(LISTED_RECEIVERS_MAX).map(ToString::to_string).collect();
         Ok(NamedActorSummary {
             name: name.key().strip_prefix(ACTORS).unwrap_or_default().to_owned(),
             is_rust: head.class.code.is_rust(),
@@ -71,6 +80,7 @@ impl NamedActors {
             changed_ms,
             alarm_ms: head.alarm.map(|alarm| alarm.at_ms),
             unsent: head.outbox.len() as u64,
+            unsent_to,
             failure: head.failure,
         })
     }

@@ -4,16 +4,27 @@
 //! those letters, and takes from an unknown sender only what is still in its outbox.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use futures::future::try_join_all;
-use shoal_actor::{Creation, Delivery, SenderId, Turn};
-use shoal_types::{Caller, Result};
+use shoal_actor::{Creation, Delivery, Head, SenderId, Turn};
+use shoal_types::{Caller, ObjectName, Result};
 
-use super::activation::{Activation, Mail, Waiting};
-use super::{ActorRequest, ActorWork, Refusal};
+use super::activation::{Activation, Mail, RETRY_PAUSE, RETRY_PAUSE_MAX, Waiting};
+use super::backoff::Backoff;
+use super::{ActorRequest, ActorWork, Refusal, unreadable};
 
 /// The actors to which one sends at the same time.
 const DELIVERIES_MAX: usize = 16;
+
+/// Returns the request with the next letters of `from` for `to`, and the number of the last of them.
+pub(super) fn next_delivery(head: &Head, from: &ObjectName, to: &ObjectName) -> Option<(ActorRequest, u64)> {
+    let (delivery, first) = head.delivery(from, to)?;
+    let last = delivery.messages.last()?.0;
+    let creation = first.arguments.clone().map(|arguments| Creation { class: first.class.clone(), arguments });
+    let request = ActorRequest::new(to.clone(), &first.class, ActorWork::Letters(delivery));
+    Some((ActorRequest { creation, ..request }, last))
+}
 
 impl Activation {
     /// Starts deliveries of the letters in the outbox.
@@ -22,39 +33,66 @@ impl Activation {
             return;
         };
         self.is_paused = matches!(self.ending_of(&head.owner).await, Ok(Some(_)));
+        if self.is_paused {
+            return;
+        }
+        self.held.retain(|_, held| head.outbox.binary_search_by_key(&held.subject, |queued| queued.number).is_ok());
+        let now = self.actors.ports.clock.now();
         let mut receivers = BTreeSet::new();
-        for to in head.outbox.iter().map(|queued| &queued.letter.to).filter(|_| !self.is_paused) {
-            if self.delivering.len() + receivers.len() < DELIVERIES_MAX && !self.delivering.contains(to) {
+        for to in head.outbox.iter().map(|queued| &queued.letter.to) {
+            let is_due = !self.delivering.contains(to) && self.held.get(to).is_none_or(|held| held.until <= now);
+            if is_due && self.delivering.len() + receivers.len() < DELIVERIES_MAX {
                 receivers.insert(to);
             }
         }
-        for (delivery, first) in receivers.into_iter().filter_map(|to| head.delivery(&self.name, to)) {
-            let (to, last) = (first.to.clone(), delivery.messages.last().map(|(number, _)| *number));
-            let creation = first.arguments.clone().map(|arguments| Creation { class: first.class.clone(), arguments });
-            let request = ActorRequest::new(to.clone(), &first.class, ActorWork::Letters(delivery));
-            let asked = (ActorRequest { creation, ..request }, head.owner.clone());
+        for (request, last) in receivers.into_iter().filter_map(|to| next_delivery(head, &self.name, to)) {
+            let to = request.name.clone();
+            let asked = (request, head.owner.clone());
             let (actors, myself) = (self.actors.clone(), self.myself.clone());
             self.delivering.insert(to.clone());
             self.actors.spawn("actor letters", async move {
-                let (last, refusal) = match actors.route_letters(asked).await {
-                    Ok(_) => (last, None),
-                    Err(Refusal::Rejected(error)) => (last, Some(error)),
-                    Err(refusal) => {
-                        tracing::debug!(?refusal, actor = %to, "letters for an actor must wait");
-                        (None, None)
-                    }
-                };
+                let refusal = actors.route_letters(asked).await.err();
                 // The sender stays awake for this.
                 let _ = myself.unbounded_send(Mail::Delivered { to, last, refusal });
             });
         }
+        // On a crowded peer the sender sleeps instead, and the waker has it try again.
+        let next_try = self.held.values().map(|held| held.until).filter(|until| *until > now).min();
+        if let Some(at) = next_try.filter(|_| !self.is_crowded()) {
+            self.retry_by(at);
+        }
+    }
+
+    /// Takes the result of a delivery that has ended with the letter `last`.
+    pub(super) fn end_delivery(&mut self, to: ObjectName, last: u64, refusal: Option<Refusal>) {
+        let now = self.actors.ports.clock.now();
+        self.delivering.remove(&to);
+        let delivered = match refusal {
+            None => (last, None),
+            Some(Refusal::Rejected(error)) => (last, Some(error)),
+            Some(Refusal::Unreadable(letter)) => {
+                let earlier = self.held.get(&to).copied();
+                self.held.insert(to.clone(), Backoff::after_failure(earlier, letter.number, now, RETRY_PAUSE_MAX));
+                let is_new = earlier.is_none_or(|earlier| earlier.subject != letter.number);
+                (letter.number.saturating_sub(1), is_new.then(|| unreadable(&letter)))
+            }
+            Some(refusal) => {
+                tracing::debug!(?refusal, actor = %to, "letters for an actor must wait");
+                return self.retry_by(now + RETRY_PAUSE);
+            }
+        };
+        self.delivered.insert(to, delivered);
+    }
+
+    fn retry_by(&mut self, at: Duration) {
+        self.retry_at = Some(self.retry_at.map_or(at, |earlier| earlier.min(at)));
     }
 
     /// Adds the deliveries among some requests to a turn, and makes room for their senders.
     pub(super) async fn add_letters(&self, turn: &mut Turn, requests: &[Waiting]) -> Result<()> {
         let deliveries = requests.iter().filter_map(|waiting| match &waiting.request.work {
             ActorWork::Letters(delivery) => Some((delivery, &waiting.caller)),
-            ActorWork::Calls(_) | ActorWork::ReplaceCode => None,
+            ActorWork::Calls(_) | ActorWork::ReplaceCode | ActorWork::DropLetters { .. } => None,
         });
         let deliveries: Vec<(&Delivery, &Caller)> = deliveries.collect();
         let surplus = turn.head().surplus_senders(2 * deliveries.len());

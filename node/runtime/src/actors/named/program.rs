@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use shoal_actor::{ActorClass, ActorProgram, AlarmChange, Effects, Input, Letter, Outcome, check_name};
+use shoal_actor::{ActorClass, ActorProgram, AlarmChange, Effects, Input, Letter, Outcome, RUN_SLICE, check_name};
 use shoal_messages::{decode_parts, encode_parts, parts_length};
 use shoal_ports::{AnswerEnd, Program};
 use shoal_types::{Error, JobId, ProgramFile, ProgramLimits, Result};
@@ -26,6 +26,8 @@ struct TurnHead<'a> {
     class: &'a str,
     has_state: bool,
     now_ms: u64,
+    /// The process begins no further call after this time, or after an unreadable message.
+    slice_ms: u128,
     /// Each with its id and its kind.
     calls: Vec<(&'a str, &'static str)>,
 }
@@ -43,6 +45,9 @@ struct CallView {
     letters: Vec<LetterView>,
     sets_alarm: bool,
     alarm_ms: Option<u64>,
+    /// Code that a client of 0.5.0 has stored does not report it.
+    #[serde(default)]
+    is_unreadable: bool,
 }
 
 #[derive(Deserialize)]
@@ -103,7 +108,11 @@ fn encode_turn(turn: &TurnInput) -> Result<Bytes> {
         values.push(value);
     }
     let (name, class) = (turn.name.as_str(), &turn.class.name);
-    encode_parts(&TurnHead { name, class, has_state: turn.state.is_some(), now_ms: turn.now_ms, calls }, values)
+    let slice_ms = RUN_SLICE.as_millis();
+    encode_parts(
+        &TurnHead { name, class, has_state: turn.state.is_some(), now_ms: turn.now_ms, slice_ms, calls },
+        values,
+    )
 }
 
 fn answer_end() -> AnswerEnd {
@@ -121,7 +130,7 @@ fn decode_answer(answer: Bytes, sender: &ActorClass) -> Result<TurnOutput> {
     let mut values = values.into_iter();
     let mut next = || values.next().ok_or_else(|| Error::invalid("the answer of an actor's process lacks a value", ""));
     let (state, mut outcomes) = (next()?, Vec::new());
-    for CallView { failure, letters, sets_alarm, alarm_ms } in calls {
+    for CallView { failure, letters, sets_alarm, alarm_ms, is_unreadable } in calls {
         let alarm = match alarm_ms {
             _ if !sets_alarm => AlarmChange::Keep,
             Some(at_ms) => AlarmChange::Set { at_ms },
@@ -137,7 +146,7 @@ fn decode_answer(answer: Bytes, sender: &ActorClass) -> Result<TurnOutput> {
                 message: next()?,
             });
         }
-        outcomes.push(Outcome { reply, failure, effects });
+        outcomes.push(Outcome { reply, failure, effects, is_unreadable });
     }
     Ok(TurnOutput { state, outcomes })
 }

@@ -48,6 +48,7 @@ impl NamedActors {
     pub(super) async fn route(self: &Arc<Self>, mut asked: Asked) -> HostAnswer {
         let (mut unfit, mut failure, mut until) = (BTreeMap::new(), None, None);
         let mut is_shipped = asked.0.shipped_code().is_some();
+        let mut unreadable = None;
         'round: loop {
             is_shipped = is_shipped || self.has_only_shipped_code(&asked.0).await;
             let (hosts, mut busy) = (self.hosts_of(&asked.0, is_shipped), None);
@@ -59,6 +60,11 @@ impl NamedActors {
                     Err(Refusal::Unfit(error)) => {
                         self.note_unfit(host, &asked.0);
                         unfit.insert(host, error);
+                    }
+                    // Each program has its own code, so another host may have a newer one.
+                    Err(refusal @ Refusal::Unreadable(_)) if asked.0.is_rust && !is_shipped => {
+                        unfit.insert(host, refusal.clone().into_error());
+                        unreadable = Some(refusal);
                     }
                     Err(Refusal::OtherKind(error)) => {
                         let now = self.ports.clock.now();
@@ -87,7 +93,7 @@ impl NamedActors {
             let now = self.ports.clock.now();
             let are_unfit = !hosts.is_empty() && hosts.iter().all(|host| unfit.contains_key(host));
             if are_unfit || now >= *until.get_or_insert(now + PATIENCE) || self.jobs.is_stopping() {
-                let refusal = failure.map(Refusal::Failed).or(busy.map(Refusal::Busy));
+                let refusal = failure.map(Refusal::Failed).or(busy.map(Refusal::Busy)).or(unreadable);
                 return Err(refusal.unwrap_or_else(|| Refusal::Unfit(self.without_host(&asked.0, is_shipped, unfit))));
             }
             self.ports.clock.sleep(PAUSE).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{Either, select};
-use shoal_actor::{ActorClass, ActorCode, Budget, Call, Head, Outcome, Turn};
+use shoal_actor::{ActorClass, ActorCode, Budget, Call, Head, Outcome, Progress, RUN_SLICE, Turn};
 use shoal_types::{Error, ErrorClass, Fitness, Result};
 
 use super::activation::Activation;
@@ -16,7 +16,7 @@ use crate::capabilities::task_builds::name_peer_in;
 /// A turn that takes longer lets another begin beside it.
 const QUICK: Duration = Duration::from_secs(2);
 
-/// How long a turn of a Rust actor may take.
+/// How long a call of a Rust actor may take.
 const RUST_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// How long code may take to start and read a state, whatever its timeout.
@@ -66,36 +66,38 @@ impl Activation {
         Ok(self.load(&reader, Some(head.state.clone())).await?.state)
     }
 
-    /// Runs all calls together. If that fails, it runs them one by one, and one that fails again changes nothing.
+    /// Runs the calls together. If that fails, it runs the rest one by one, and one that fails again changes nothing.
     pub(super) async fn run_code(
         &self,
         turn: &Turn,
         class: &ActorClass,
         mut state: Option<Bytes>,
     ) -> Result<TurnOutput, Refusal> {
-        let mut budget = turn.budget();
-        if !turn.calls().is_empty()
-            && let Ok((output, _)) = self.run_within(budget, class, state.clone(), turn.calls()).await?
-        {
-            return Ok(output);
+        if turn.calls().is_empty() {
+            return self.load(class, state).await;
         }
-        let (loaded, mut outcomes) = (self.load(class, state.clone()).await?, Vec::new());
-        for (at, call) in turn.calls().iter().enumerate() {
-            match self.run_within(budget, class, state.clone(), std::slice::from_ref(call)).await? {
+        let mut budget = turn.budget();
+        let mut progress = Progress::new(turn);
+        let mut calls_max = usize::MAX;
+        while let calls @ [_, ..] = progress.next_calls(calls_max) {
+            match self.run_within(budget, class, state.clone(), calls).await? {
                 Ok((output, rest)) => {
                     (state, budget) = (Some(output.state), rest);
-                    outcomes.extend(output.outcomes);
+                    progress.record(output.outcomes);
                 }
                 Err(error) => {
-                    outcomes.push(Outcome::failed(error));
+                    if calls_max == 1 {
+                        progress.record(vec![Outcome::failed(error)]);
+                    }
+                    calls_max = 1;
                     // The start of a new process is not the next call's time.
-                    if at + 1 < turn.calls().len() {
+                    if !progress.next_calls(1).is_empty() {
                         self.load(class, state.clone()).await?;
                     }
                 }
             }
         }
-        Ok(TurnOutput { state: state.filter(|_| !outcomes.is_empty()).unwrap_or(loaded.state), outcomes })
+        Ok(TurnOutput { state: state.unwrap_or_default(), outcomes: progress.into_outcomes() })
     }
 
     /// Has the code read a state and write it again. If it cannot, no call is to blame.
@@ -114,6 +116,8 @@ impl Activation {
             ActorCode::Program(program) => Duration::from_millis(program.timeout_ms),
             ActorCode::Rust { .. } | ActorCode::Shipped(_) => RUST_TIMEOUT,
         };
+        // The last call of a run may begin at the end of its slice.
+        let timeout = if calls.len() > 1 { timeout + RUN_SLICE } else { timeout };
         Ok(self.run_once(class, state, calls, timeout).await?.and_then(|output| {
             let rest = budget.after(&self.name, &output.state, &output.outcomes)?;
             Ok((output, rest))
@@ -151,8 +155,14 @@ impl Activation {
             actors.ports.clock.sleep(timeout.saturating_sub(QUICK)).await;
         });
         match select(run, overdue).await {
-            Either::Left((Ok(output), _)) if output.outcomes.len() != calls.len() => {
+            Either::Left((Ok(output), _)) if !Progress::is_valid_run(calls, &output.outcomes) => {
                 Ok(Err(Error::invalid("the code of the actor has not answered each call", "")))
+            }
+            Either::Left((Ok(mut output), _)) => {
+                if let Some(Outcome { reply: Err(error), .. }) = output.outcomes.last_mut() {
+                    *error = name_peer_in(error.clone(), &peer());
+                }
+                Ok(Ok(output))
             }
             Either::Left((Err(error), _)) if error.class() == ErrorClass::Retry => Err(Refusal::Busy(error)),
             Either::Left((output, _)) => Ok(output),

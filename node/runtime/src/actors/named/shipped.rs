@@ -85,7 +85,7 @@ impl Activation {
         let stored = &self.stored.as_ref()?.head.class;
         let source = match request.work {
             ActorWork::Letters(_) => CodeSource::Letter,
-            ActorWork::Calls(_) | ActorWork::ReplaceCode => CodeSource::Program,
+            ActorWork::Calls(_) | ActorWork::ReplaceCode | ActorWork::DropLetters { .. } => CodeSource::Program,
         };
         if !offered.code.supersedes(&stored.code, source, self.actors.ports.clock.wall_ms()) {
             return None;

@@ -1,10 +1,16 @@
 //! One turn of an awake actor: it runs the waiting calls, writes the head once, and only then replies.
 
+use std::time::Duration;
+
 use shoal_actor::{ActorClass, ActorCode, Creation, FinishedTurn, Head, Outcome, Turn, TurnRefusal};
 use shoal_types::{Error, ErrorClass};
 
 use super::activation::{Activation, Waiting};
+use super::backoff::Backoff;
 use super::{ActorAnswer, ActorRequest, ActorWork, HostAnswer, Refusal, TurnOutput, no_actor};
+
+/// The longest pause before a failed alarm is tried again. It is within the waker's horizon, so the actor stays awake.
+const ALARM_PAUSE_MAX: Duration = Duration::from_secs(120);
 
 /// Why a turn has left requests unanswered.
 pub(super) enum Interruption {
@@ -125,14 +131,16 @@ impl Activation {
         let Some(head) = self.stored.as_ref().map(|stored| &stored.head) else { return Ok(()) };
         let now_ms = self.actors.ports.clock.wall_ms();
         let mut turn = Turn::new(head, now_ms);
-        if let Some(alarm) = head.alarm.as_ref().filter(|alarm| alarm.at_ms <= now_ms) {
+        if let Some(alarm) = head.alarm.as_ref().filter(|alarm| self.time_until(alarm, now_ms).is_zero()) {
             turn.ring(self.ending_of(&alarm.owner).await?.as_deref());
         }
         self.delivered.iter().for_each(|(to, (last, refusal))| turn.delivered(to, *last, refusal.as_ref()));
         self.add_letters(&mut turn, requests).await?;
         for Waiting { request, caller, .. } in requests.iter() {
-            if let ActorWork::Calls(batch) = &request.work {
-                turn.add_batch(batch, caller);
+            match &request.work {
+                ActorWork::Calls(batch) => turn.add_batch(batch, caller),
+                ActorWork::DropLetters { to, last } => turn.delivered(to, *last, None),
+                ActorWork::Letters(_) | ActorWork::ReplaceCode => {}
             }
         }
         let TurnOutput { state, outcomes } = if turn.calls().is_empty() {
@@ -142,11 +150,21 @@ impl Activation {
             turn.replace_class(class.clone());
             self.run_code(&turn, &class, Some(state)).await?
         };
-        let FinishedTurn { next, replies } = turn.finish(state, outcomes);
+        let FinishedTurn { next, replies, unreadable, failed_alarm_ms } = turn.finish(state, outcomes);
+        if let Some(at_ms) = failed_alarm_ms {
+            let now = self.actors.ports.clock.now();
+            self.failed_alarm = Some(Backoff::after_failure(self.failed_alarm, at_ms, now, ALARM_PAUSE_MAX));
+        }
         self.commit(next, is_fresh).await?;
         self.delivered.clear();
         let mut replies = replies.into_iter();
         for waiting in requests.drain(..) {
+            if let ActorWork::Letters(delivery) = &waiting.request.work
+                && let Some(letter) = unreadable.get(&delivery.sender)
+            {
+                waiting.answer(Err(Refusal::Unreadable(letter.clone())));
+                continue;
+            }
             let replies = matches!(waiting.request.work, ActorWork::Calls(_)).then(|| replies.next()).flatten();
             let answer = match replies.transpose() {
                 Ok(replies) => Ok(self.answer(waiting.request.creation.is_some(), replies.unwrap_or_default())),

@@ -89,6 +89,17 @@ impl Peer {
         .boxed()
     }
 
+    /// Discards calls from one named actor to another that the receiver's code cannot read, and returns their number.
+    /// It works for about ten seconds at most, so repeat it until it returns zero.
+    pub fn discard_unreadable_calls<'a>(&'a self, from: &'a str, to: &'a str) -> BoxFuture<'a, Result<u64>> {
+        async move {
+            let from = check_name(from)?;
+            self.check_actor_rights("discard the calls of an actor", from.as_str())?;
+            self.services.named_actors.discard_unreadable(&from, &check_name(to)?, &self.caller).await
+        }
+        .boxed()
+    }
+
     fn check_actor_rights(&self, action: &str, place: &str) -> Result<()> {
         self.check_write(action, place).and_then(|()| self.caller.check_exec())
     }

@@ -27,6 +27,7 @@ enum ActorCommand {
     Kill(KillArgs),
     #[command(visible_alias = "remove")]
     Rm(RemoveArgs),
+    Discard(DiscardArgs),
 }
 
 /// List the actors of running programs with the GPUs and memory that they hold, and the named actors.
@@ -66,6 +67,26 @@ struct RemoveArgs {
     target: Target,
 }
 
+/// Discard the calls between two named actors that wait because the receiver's code cannot read them.
+///
+/// The calls behind them are then delivered. To lose nothing, replace the receiver's code instead.
+#[derive(Debug, Args)]
+#[command(after_help = "Example:\n  shoal actor discard shop/till shop/ledger")]
+struct DiscardArgs {
+    /// The actor that has made the calls.
+    sender: String,
+
+    /// The actor that cannot read them.
+    receiver: String,
+
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    target: Target,
+}
+
 /// What `ls` prints as JSON.
 #[derive(Serialize)]
 struct Listing {
@@ -81,6 +102,7 @@ impl ActorArgs {
             ActorCommand::Ls(list) => Box::pin(list.run()),
             ActorCommand::Kill(kill) => Box::pin(kill.run()),
             ActorCommand::Rm(remove) => Box::pin(remove.run()),
+            ActorCommand::Discard(discard) => Box::pin(discard.run()),
         }
     }
 }
@@ -176,6 +198,18 @@ impl RemoveArgs {
     async fn run(self) -> Result<(), Failure> {
         self.target.client()?.remove_named_actor(&self.name).await?;
         say(format!("removed the actor {}", self.name));
+        Ok(())
+    }
+}
+
+impl DiscardArgs {
+    async fn run(self) -> Result<(), Failure> {
+        let Self { sender, receiver, json, target } = self;
+        let discarded = target.client()?.discard_unreadable_calls(&sender, &receiver).await?;
+        if json {
+            return stdout::json(&serde_json::json!({ "discarded": discarded }));
+        }
+        say(format!("discarded {discarded} of the calls from '{sender}' to '{receiver}'"));
         Ok(())
     }
 }

@@ -239,6 +239,16 @@ fn an_actor_moves_to_shipping_and_to_newer_builds_but_never_back() {
 }
 
 #[test]
+fn an_actor_takes_offered_code_without_a_call() {
+    check(async |world| {
+        Program::<1>::start(world).await?.call("logs/a", Entry::Add).await?;
+        Program::<2>::start(world).await?.client.offer_code::<Log<2>>("logs/a").await?;
+        assert_eq!(call_without_shipping::<0>(world, "logs/a", Entry::Add).await?, [1, 2]);
+        Ok(())
+    });
+}
+
+#[test]
 fn a_program_that_does_not_ship_takes_an_actor_back_with_a_higher_version() {
     check(async |world| {
         let shipping = Program::<1>::start(world).await?;
