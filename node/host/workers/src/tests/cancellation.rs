@@ -1,5 +1,7 @@
 //! Work that nobody wants any more stops.
 
+use shoal_ports::Programs;
+
 use super::*;
 
 #[tokio::test]
