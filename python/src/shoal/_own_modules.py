@@ -16,6 +16,7 @@ from contextlib import suppress
 from typing import Any
 
 from . import _worker
+from ._installed_folders import is_in_target_library
 from ._worker.wire import Source
 
 #: Paths and pieces of code about which something is remembered.
@@ -104,7 +105,9 @@ def _folders_of(variables: Mapping[str, Any]) -> list[str]:
 @functools.lru_cache(maxsize=REMEMBERED_MAX)
 def _is_own(path: str) -> bool:
     real = os.path.join(os.path.realpath(path), "")
-    return not real.startswith(_installed_roots()) and not {"site-packages", "dist-packages"} & {*real.split(os.sep)}
+    if real.startswith(_installed_roots()) or {"site-packages", "dist-packages"} & {*real.split(os.sep)}:
+        return False
+    return not is_in_target_library(real)
 
 
 @functools.cache
