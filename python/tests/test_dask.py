@@ -82,14 +82,14 @@ def test_xarray_gives_the_local_result(workers: shoal.Mesh) -> None:
 @pytest.mark.slow
 def test_chains_are_fused_and_used_values_are_freed(workers: shoal.Mesh, monkeypatch: pytest.MonkeyPatch) -> None:
     futures: weakref.WeakSet[Future[Any]] = weakref.WeakSet()
-    alive, submit = [], workers.submit
+    alive, submit = [], shoal.Submitter.submit
 
     def count(*args: Any) -> Future[Any]:
         futures.add(future := submit(*args))
         alive.append(len(futures))
         return future
 
-    monkeypatch.setattr(workers, "submit", count)
+    monkeypatch.setattr(shoal.Submitter, "submit", count)
     chain = {"n0": 0, **{f"n{n + 1}": (operator.add, f"n{n}", 1) for n in range(20)}}
     assert workers.dask()(chain, "n20") == 20 and len(alive) == 1
     fibonacci = {"n0": 0, "n1": 1, **{f"n{n + 2}": (operator.add, f"n{n}", f"n{n + 1}") for n in range(29)}}
@@ -110,6 +110,108 @@ def test_an_exception_cancels_what_is_left(workers: shoal.Mesh, kind: type[BaseE
     with pytest.raises(kind):
         dask.compute(tasks, scheduler=scheduler)
     wait("the end of all jobs", lambda: all(job.state != "running" for job in workers.jobs()))
+
+
+@pytest.mark.slow
+def test_tasks_get_the_configuration_of_their_own_computation(workers: shoal.Mesh) -> None:
+    import dask
+
+    def read() -> list[Any]:
+        found = [dask.config.get(name, None) for name in ("lab.unit", "array.chunk-size", "scheduler", "lab.leak")]
+        dask.config.set({"lab.leak": 1})
+        return found
+
+    with workers.executor() as executor:
+        for scheduler in (workers.dask(), executor):
+            with dask.config.set({"lab.unit": "km", "array.chunk-size": "1KiB", "scheduler": scheduler}):
+                assert dask.delayed(read)().compute() == ["km", "1KiB", None, None]
+            assert dask.delayed(read)().compute(scheduler=scheduler) == [None, "128MiB", None, None]
+    with workers.dask(), dask.config.set(guard=threading.Lock()), pytest.warns(RuntimeWarning, match="setting 'guard'"):
+        assert dask.delayed(abs)(-1).compute() == 1
+
+
+@pytest.mark.slow
+def test_options_apply_to_each_task(workers: shoal.Mesh, tmp_path: Path) -> None:
+    import dask
+    import dask.array as da
+
+    def fail_once() -> str:
+        if not (tmp_path / "failed").exists():
+            (tmp_path / "failed").touch()
+            raise OSError("the first attempt")
+        return "the second attempt"
+
+    assert dask.delayed(fail_once)().compute(scheduler=workers.dask(retries=1)) == "the second attempt"
+    values, target = da.arange(80_000, chunks=20_000), numpy.zeros(80_000)
+    with workers.options(keep=True).dask():
+        da.store((values + values[::-1]).persist(), target)
+    assert set(target) == {79_999}
+
+
+@pytest.mark.slow
+def test_files_of_a_task_are_named_in_a_warning(workers: shoal.Mesh) -> None:
+    import dask
+
+    with workers.dask(), pytest.warns(RuntimeWarning, match="will be deleted: model.npy"):
+        dask.delayed(numpy.save)("model.npy", 1).compute()
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("lock", [True, False, threading.Lock()], ids=["default lock", "no lock", "thread lock"])
+@pytest.mark.parametrize("kind", ["array", "large array", "memmap", "object"])
+def test_a_store_fills_its_target(workers: shoal.Mesh, tmp_path: Path, kind: str, lock: Any) -> None:
+    import dask.array as da
+
+    class Target:
+        def __setitem__(self, index: Any, chunk: Any) -> None:
+            filled[index] = chunk
+
+    # Dask gives a large target a key of its own.
+    length = 200_000 if kind == "large array" else 6
+    filled = numpy.memmap(tmp_path / "out", int, "w+", shape=6) if kind == "memmap" else numpy.zeros(length, int)
+    program = os.getpid()
+    for chunks in (2, 6):
+        filled[:] = 0
+        source = da.arange(6, chunks=chunks).map_blocks(lambda chunk: chunk * (os.getpid() != program), dtype=int)
+        source += da.ones(6, chunks=chunks, dtype=int)
+        da.store(source, Target() if kind == "object" else filled, lock, (slice(0, 6),), scheduler=workers.dask())
+        assert filled[:6].tolist() == [1, 2, 3, 4, 5, 6]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("compute", [True, False])
+def test_stored_values_can_be_used_further(workers: shoal.Mesh, compute: bool) -> None:
+    import dask.array as da
+
+    target = numpy.zeros(6)
+    with workers.dask():
+        stored = da.store(da.arange(6, chunks=2) + 1, target, return_stored=True, compute=compute)
+        assert (stored * 2).sum().compute() == 42
+    assert target.sum() == 21
+
+
+@pytest.mark.slow
+def test_an_unlocked_store_to_external_storage_stays_on_the_peers(workers: shoal.Mesh, tmp_path: Path) -> None:
+    import dask.array as da
+
+    class Array:
+        __module__ = "zarr.core"
+
+        def __setitem__(self, index: Any, chunk: Any) -> None:
+            (tmp_path / str(os.getpid())).touch()
+
+    da.store(da.ones(4, chunks=2), Array(), lock=False, scheduler=workers.dask())
+    writers = os.listdir(tmp_path)
+    assert writers and str(os.getpid()) not in writers
+
+
+@pytest.mark.slow
+def test_a_store_on_an_executor_gives_a_warning(workers: shoal.Mesh) -> None:
+    import dask.array as da
+
+    with workers.executor() as executor, pytest.warns(RuntimeWarning, match=r"use scheduler=mesh.dask\(\)"):
+        da.store(da.ones(2), numpy.zeros(2), scheduler=executor)
 
 
 @pytest.mark.slow

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import pickle
 import signal
 import sys
 import threading
@@ -17,7 +18,7 @@ from joblib import Parallel, delayed, effective_n_jobs
 
 import shoal
 
-from .conftest import PATIENCE_SECONDS, wait
+from .conftest import PATIENCE_SECONDS, LocalMesh, run_python, wait
 from .peer_killer import mesh_that_loses_a_peer
 
 
@@ -83,6 +84,80 @@ def test_an_exception_cancels_what_is_left(workers: shoal.Mesh, kind: type[BaseE
 def test_a_late_argument_that_cannot_be_sent_is_an_error(workers: shoal.Mesh) -> None:
     with workers.joblib(), pytest.raises(shoal.Error, match="cannot be sent to the peers"):
         Parallel(n_jobs=2, timeout=PATIENCE_SECONDS)(delayed(repr)(its) for its in [*range(8), threading.Lock()])
+
+
+@pytest.mark.parametrize("part", ["function", "argument", "scattered argument"])
+def test_a_task_that_cannot_be_sent_raises_a_pickling_error(workers: shoal.Mesh, part: str) -> None:
+    lock = threading.Lock()
+    tasks = {
+        "function": delayed(lambda: lock)(),
+        "argument": delayed(repr)(lock),
+        "scattered argument": delayed(repr)([lock] * 2000),
+    }
+    with workers.joblib(), pytest.raises(pickle.PicklingError) as raised:
+        Parallel()([tasks[part]])
+    assert isinstance(raised.value, shoal.Error)
+
+
+@pytest.mark.parametrize("source", ["calls", "an executor", "a loop for each item", "the results of a loop"])
+def test_the_input_of_a_loop_can_use_the_mesh(workers: shoal.Mesh, source: str) -> None:
+    def inputs() -> Iterator[int]:
+        if source == "the results of a loop":
+            with workers.joblib():
+                results = Parallel(n_jobs=2, batch_size=1, return_as="generator")(map(delayed(abs), range(12)))
+            yield from results
+            return
+        for number in range(12):
+            if source == "a loop for each item":
+                with workers.joblib():
+                    (value,) = Parallel()([delayed(abs)(number)])
+            else:
+                submitter: Any = workers if source == "calls" else workers.executor()
+                value = submitter.submit(abs, number).result(PATIENCE_SECONDS)
+                getattr(submitter, "shutdown", tuple)()
+            yield value
+
+    with workers.joblib():
+        loop = Parallel(n_jobs=2, batch_size=1, timeout=PATIENCE_SECONDS)
+        assert loop(map(delayed(abs), inputs())) == list(range(12))
+
+
+def test_a_program_can_exit_with_an_unfinished_generator(peers: LocalMesh) -> None:
+    program = f"""
+import sys, time, joblib, shoal
+with shoal.connect({peers.gateways[0]!r}, python=sys.executable).joblib():
+    results = joblib.Parallel(return_as="generator")([joblib.delayed(time.sleep)(600)])
+"""
+    process = run_python(program)
+    try:
+        _, errors = process.communicate(timeout=PATIENCE_SECONDS)
+    finally:
+        process.kill()
+    assert process.returncode == 0 and "Traceback" not in errors
+
+
+def test_options_apply_to_each_batch(workers: shoal.Mesh, tmp_path: Path) -> None:
+    def fail_once(name: str) -> bytes:
+        if not (tmp_path / name).exists():
+            (tmp_path / name).touch()
+            raise OSError("the first attempt")
+        return bytes(100_000)
+
+    with workers.joblib(retries=1):
+        assert Parallel()([delayed(fail_once)("a")]) == [bytes(100_000)]
+    with workers.options(retries=1, keep=True).joblib():
+        assert Parallel()([delayed(fail_once)("b")]) == [bytes(100_000)]
+    with workers.executor(retries=1) as executor:
+        assert executor.submit(fail_once, "c").result() == bytes(100_000)
+    with pytest.raises(shoal.Error, match="retries"), workers.joblib(retries=-1):
+        pass
+
+
+def test_the_initializer_runs_before_the_tasks(workers: shoal.Mesh) -> None:
+    settings: dict[str, str] = {}
+    with workers.joblib():
+        loop = Parallel(initializer=settings.update, initargs=({"unit": "km"},))
+        assert loop(delayed(settings.get)("unit") for _ in range(3)) == ["km"] * 3
 
 
 def test_without_joblib_the_error_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,9 +1,10 @@
-"""Dask's shuffles on an executor. By default they meet in a folder, of which each peer would see only its own part."""
+"""Adapts Dask's shuffles to the peers. By default they meet in a folder, of which each peer would see only a part."""
 
 from __future__ import annotations
 
 import sys
 from contextlib import ExitStack
+from typing import Any, Callable
 
 _METHOD = "dataframe.shuffle.method"
 
@@ -22,3 +23,8 @@ def shuffle_by_tasks() -> ExitStack:
 
 def is_disk_store(kind: type) -> bool:
     return (kind.__module__, kind.__name__) == ("partd.file", "File")
+
+
+def is_group_hash(function: Callable[..., Any]) -> bool:
+    """Whether this function assigns the items of a bag's ``groupby`` to partitions."""
+    return function.__name__ == "groupby_tasks_group_hash" and function.__module__ == "dask.bag.chunk"

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from ._caller import caller_named
 from ._dask import shuffle_by_tasks
 from ._error import Error
+from ._worker.dask_tasks import run_with_dask_config
 
 try:
     import dask
@@ -21,6 +22,9 @@ try:
     from dask.local import nested_get
     from dask.order import order
     from dask.utils import key_split
+
+    from ._dask_config import settings_for_tasks
+    from ._dask_stores import split_stores
 except ImportError as error:
     raise Error(
         f"Dask 2025.4 or later is needed: {error}", "install it here and on the peers: pip install dask"
@@ -29,7 +33,7 @@ except ImportError as error:
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-    from ._session import Session
+    from ._call_options import Submitter
 
 #: So many tasks for each slot are submitted at a time. More gather better, and hold more values in memory.
 TASKS_PER_SLOT_MAX = 4
@@ -41,8 +45,8 @@ Graph = dict[Hashable, Any]
 class DaskScheduler:
     """Computes Dask's graphs on the peers. Pass it as ``scheduler=``, or make it the default in a ``with`` block."""
 
-    def __init__(self, session: Session) -> None:
-        self._session = session
+    def __init__(self, submitter: Submitter) -> None:
+        self._submitter = submitter
         self._blocks: list[ExitStack] = []
 
     def __enter__(self) -> Self:
@@ -61,15 +65,29 @@ class DaskScheduler:
         if missing := wanted.union(*(task.dependencies for task in tasks.values())) - tasks.keys():
             hint = "build it anew: it may refer to values that another scheduler holds"
             raise Error(f"Dask's graph has no task for the key {missing.pop()!r}", hint)
-        computation = _Computation(self._session, fuse_linear_task_spec(tasks, wanted), wanted)
+        tasks, local_keys = split_stores(tasks)
+        # A task that runs in the program is fused with neither its inputs nor its dependents.
+        unfused = wanted.union(local_keys, *(tasks[key].dependencies for key in local_keys))
+        computation = _Computation(self._submitter, fuse_linear_task_spec(tasks, unfused), wanted, local_keys)
         return nested_get(keys, computation.run())
+
+
+class _LocalValue(Future[Any]):
+    """A value that the program has. It is scattered when a task on a peer first needs it."""
+
+    def __init__(self, value: Any) -> None:
+        super().__init__()
+        self.scattered: Future[Any] | None = None
+        self.set_result(value)
 
 
 class _Computation:
     """Submits the tasks of one graph as their inputs are done, in Dask's order, which keeps few values alive."""
 
-    def __init__(self, session: Session, tasks: Graph, wanted: set[Hashable]) -> None:
-        self._session = session
+    def __init__(self, submitter: Submitter, tasks: Graph, wanted: set[Hashable], local_keys: set[Hashable]) -> None:
+        self._submitter = submitter
+        self._settings = settings_for_tasks()
+        self._local_keys = local_keys
         self._tasks = tasks
         self._wanted = wanted
         self._priority: dict[Hashable, int] = order(tasks)
@@ -89,7 +107,8 @@ class _Computation:
 
     def run(self) -> dict[Hashable, Any]:
         """Returns the wanted values. An exception, of a task or from Ctrl-C, cancels the tasks that are left."""
-        running_max = TASKS_PER_SLOT_MAX * self._session._count_slots()
+        running_max = TASKS_PER_SLOT_MAX * self._submitter._session._count_slots()
+        self._submitter._reset_warnings()
         for key, left in self._inputs_left.items():
             if not left:
                 self._make_ready(key)
@@ -122,9 +141,13 @@ class _Computation:
         if isinstance(task, Alias):
             future = inputs[task.target]
         elif isinstance(task, DataNode):
-            future = self._session.scatter(task.value)
+            future = _LocalValue(task.value)
+        elif key in self._local_keys:
+            future = _LocalValue(task({dependency: its.result() for dependency, its in inputs.items()}))
         else:
-            future = self._session.submit(caller_named(key_split(key)), task, inputs)
+            sent = {dependency: self._as_argument(its) for dependency, its in inputs.items()}
+            caller = caller_named(key_split(key))
+            future = self._submitter.submit(caller, run_with_dask_config, self._settings, task, sent)
         self._running[key] = future
         ended = self._ended
         future.add_done_callback(lambda _: ended.put(key))
@@ -132,6 +155,13 @@ class _Computation:
             self._uses_left[dependency] -= 1
             if not self._uses_left[dependency] and dependency not in self._wanted:
                 del self._done[dependency]
+
+    def _as_argument(self, future: Future[Any]) -> Future[Any]:
+        if not isinstance(future, _LocalValue):
+            return future
+        if future.scattered is None:
+            future.scattered = self._submitter._session.scatter(future.result())
+        return future.scattered
 
     def _finish(self, key: Hashable) -> None:
         future = self._done[key] = self._running.pop(key)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 import re
 from collections.abc import Mapping
 from typing import Any
@@ -52,6 +53,10 @@ class Error(Exception):
             parts.append(f"hint: {self.hint}")
         # Names and values in a message must not drive the terminal.
         return _CONTROL.sub(lambda control: repr(control[0])[1:-1], "\n".join(parts).replace("\r\n", "\n"))
+
+
+class PicklingError(Error, pickle.PicklingError):
+    """A function or value cannot be sent to the peers. Code written for process pools catches it too."""
 
 
 def unknown_outcome(cause: str, hint: str, kind: str = "invalid") -> Error:

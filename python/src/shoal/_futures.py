@@ -29,6 +29,8 @@ Input = Callable[[], Packed]
 
 _turn = threading.Lock()
 _telling = threading.local()
+#: In a thread that sends calls, its ``run_callback`` runs the callbacks of futures.
+sending = threading.local()
 _NOTHING = Packed(b"")
 
 
@@ -80,6 +82,10 @@ class Call(InterruptibleFuture):
             if hasattr(self, "_calls"):
                 self._drop_inputs()
         return True
+
+    def add_done_callback(self, fn: Callable[[Future[Any]], object]) -> None:
+        """Adds a callback, which may submit further calls and wait for them."""
+        super().add_done_callback(functools.partial(_run_callback, fn))
 
     def _named(self) -> list[Any]:
         """The classes and sentinels that it takes along."""
@@ -236,6 +242,19 @@ def follow(future: Future[Any], follower: Callable[[Input], None]) -> None:
     future.add_done_callback(
         lambda done: follower(done._as_input if isinstance(done, Call) else lambda: _input_of(done))
     )
+
+
+def _run_callback(callback: Callable[[Future[Any]], object], future: Future[Any]) -> None:
+    run = getattr(sending, "run_callback", None)
+    if run is None:
+        callback(future)
+        return
+    # A callback may add callbacks to futures that are done, and its thread must count only once.
+    sending.run_callback = None
+    try:
+        run(functools.partial(callback, future))
+    finally:
+        sending.run_callback = run
 
 
 def _input_of(future: Future[Any]) -> Packed:

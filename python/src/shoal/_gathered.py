@@ -8,6 +8,7 @@ from typing import Callable
 from ._error import Error
 from ._futures import Call
 from ._kept import LOSSES_MAX, Place, Recipe
+from ._left_files import LeftFileWarnings, split_report
 from ._named_actors.handle import loading_post
 from ._printed import Printed
 from ._raised import error_of_outcome
@@ -23,13 +24,18 @@ class Unwanted(Exception):
 class Gathered(Printed):
     """Looks on while a job runs, and draws nothing. Each call leaves it once: with an outcome, or to be sent again."""
 
-    def __init__(self, tasks: list[list[Call]], take_back: Callable[[list[Call], Call], None]) -> None:
+    def __init__(
+        self, tasks: list[list[Call]], take_back: Callable[[list[Call], Call], None], left_files: LeftFileWarnings
+    ) -> None:
         super().__init__()
         self._calls_by_task = tasks
         #: Gets the calls that a task will not begin, and the slow one in their way.
         self._take_back = take_back
         self._calls_turn = threading.Lock()
         self._open = {call for task in tasks for call in task}
+        self._left_files = left_files
+        #: A warning that the program's filters have turned into an error. It fails the calls of the job.
+        self._raised_warning: Warning | None = None
 
     def tick(self) -> None:
         with self._calls_turn:
@@ -53,6 +59,20 @@ class Gathered(Printed):
             for at, kind, data in note.outcomes:
                 for call in self.remove([task[at]]):
                     end_call(call, kind, data)
+
+    def end(self) -> None:
+        super().end()
+        if self._raised_warning is not None:
+            raise self._raised_warning
+
+    def _write(self, lines: list[str]) -> None:
+        parts = list(map(split_report, lines))
+        super()._write([text for text, report in parts if text or not report])
+        for report in (report for _, report in parts if report):
+            try:
+                self._left_files.warn(*report)
+            except Warning as warning:
+                self._raised_warning = warning
 
 
 def end_call(call: Call, kind: int, data: bytes | memoryview) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import math
 import threading
 import weakref
@@ -10,6 +11,8 @@ from typing import TYPE_CHECKING, Any, Callable
 
 from ._caller import caller_named
 from ._error import Error
+from ._serial_callbacks import SerialCallbacks
+from ._waiting import InterruptibleLock
 
 try:
     from joblib import parallel_config
@@ -22,15 +25,16 @@ except ImportError as error:
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
-    from ._session import Session
+    from ._call_options import Submitter
 
 #: An argument with so many elements is scattered.
 SCATTER_ELEMENTS_MIN = 1024
 
 
-def use_backend(session: Session) -> AbstractContextManager[Any]:
+def use_backend(submitter: Submitter) -> AbstractContextManager[Any]:
     """Makes the peers joblib's backend in this thread, until the result is exited."""
-    config: AbstractContextManager[Any] = parallel_config(backend=_SharedBackend(session, session._count_slots()))
+    backend = _SharedBackend(submitter, submitter._session._count_slots())
+    config: AbstractContextManager[Any] = parallel_config(backend=backend)
     return config
 
 
@@ -40,9 +44,9 @@ class _SharedBackend(ParallelBackendBase):  # type: ignore[misc]
     default_n_jobs = -1
     supports_retrieve_callback = True
 
-    def __init__(self, session: Session, slots: int, **options: Any) -> None:
+    def __init__(self, submitter: Submitter, slots: int, **options: Any) -> None:
         super().__init__(**options)
-        self._session = session
+        self._submitter = submitter
         self._slots = slots
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
@@ -53,7 +57,7 @@ class _SharedBackend(ParallelBackendBase):  # type: ignore[misc]
         return wanted if wanted > 0 else max(self._slots + 1 + wanted, 2)
 
     def configure(self, *_args: Any, **_options: Any) -> int:
-        raise FallbackToBackend(ShoalBackend(self._session, self._slots, nesting_level=self.nesting_level))
+        raise FallbackToBackend(ShoalBackend(self._submitter, self._slots, nesting_level=self.nesting_level))
 
     def apply_async(self, batch: Any, callback: Callable[[Future[Any]], None]) -> Any:
         """The name of ``submit`` in joblib 1.4."""
@@ -63,8 +67,11 @@ class _SharedBackend(ParallelBackendBase):  # type: ignore[misc]
 class ShoalBackend(AutoBatchingMixin, _SharedBackend):  # type: ignore[misc]
     """Submits the batches of one ``Parallel``. Its name appears in joblib's progress messages."""
 
-    def __init__(self, session: Session, slots: int, **options: Any) -> None:
-        super().__init__(session=session, slots=slots, **options)
+    def __init__(self, submitter: Submitter, slots: int, **options: Any) -> None:
+        super().__init__(submitter=submitter, slots=slots, **options)
+        #: joblib's callbacks read the loop's input, which may wait for calls or for the results of another loop.
+        self._callbacks = SerialCallbacks("shoal-joblib")
+        self._initializer: Callable[[], object] | None = None
         self._turn = threading.Lock()
         self._is_aborted = False
         #: The batches without a result, each with the scattered arguments that it keeps alive.
@@ -72,14 +79,20 @@ class ShoalBackend(AutoBatchingMixin, _SharedBackend):  # type: ignore[misc]
         #: By the id of their value. The future holds the value, so no other value has that id.
         self._scattered: weakref.WeakValueDictionary[int, Future[Any]] = weakref.WeakValueDictionary()
 
-    def configure(self, n_jobs: int | None = 1, parallel: Any = None, **_options: Any) -> int:
+    def configure(self, n_jobs: int | None = 1, parallel: Any = None, **options: Any) -> int:
+        if parallel is not None and parallel is not getattr(self, "parallel", None):
+            # joblib holds this lock while it reads the input, which may wait for the mesh.
+            parallel._lock = InterruptibleLock()
         self.parallel = parallel
+        if options.get("initializer") is not None:
+            self._initializer = functools.partial(options["initializer"], *options.get("initargs", ()))
         return self.effective_n_jobs(n_jobs)
 
     def start_call(self) -> None:
         self._is_aborted = False
         # The program may have changed the values since the last call.
         self._scattered.clear()
+        self._submitter._reset_warnings()
 
     def terminate(self) -> None:
         self.reset_batch_stats()
@@ -101,9 +114,7 @@ class ShoalBackend(AutoBatchingMixin, _SharedBackend):  # type: ignore[misc]
             is_aborted = self._is_aborted
         if is_aborted:
             future.cancel()
-        # In this order, the next batch finds the scattered arguments of this one.
-        future.add_done_callback(callback)
-        future.add_done_callback(self._forget)
+        future.add_done_callback(functools.partial(self._complete, callback))
         return future
 
     def retrieve_result_callback(self, future: Future[Any]) -> Any:
@@ -124,7 +135,7 @@ class ShoalBackend(AutoBatchingMixin, _SharedBackend):  # type: ignore[misc]
                 return value
             future = self._scattered.get(id(value))
             if future is None:
-                future = self._scattered[id(value)] = self._session.scatter(value)
+                future = self._scattered[id(value)] = self._submitter._session.scatter(value)
             scattered.append(future)
             return future
 
@@ -133,11 +144,31 @@ class ShoalBackend(AutoBatchingMixin, _SharedBackend):  # type: ignore[misc]
             for function, args, kwargs in batch.items
         ]
         first = batch.items[0][0]
-        return self._session.submit(caller_named(str(getattr(first, "__name__", type(first).__name__))), batch)
+        caller = caller_named(str(getattr(first, "__name__", type(first).__name__)))
+        return self._submitter.submit(caller, _after(self._initializer, batch) if self._initializer else batch)
+
+    def _complete(self, callback: Callable[[Future[Any]], None], future: Future[Any]) -> None:
+        if self._is_aborted:
+            # joblib ignores the outcome. It may abort while the interpreter exits, when no thread can start.
+            self._forget(future)
+        else:
+            # In this order, the next batch finds the scattered arguments of this one.
+            self._callbacks.add(functools.partial(callback, future))
+            self._callbacks.add(functools.partial(self._forget, future))
 
     def _forget(self, future: Future[Any]) -> None:
         with self._turn:
             del self._pending[future]
+
+
+def _after(initializer: Callable[[], object], batch: Callable[[], Any]) -> Callable[[], Any]:
+    """Each call has its own copy of the program's variables, so the initializer runs before each batch."""
+
+    def run() -> Any:
+        initializer()
+        return batch()
+
+    return run
 
 
 def _count_elements(value: Any) -> int:

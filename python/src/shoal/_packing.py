@@ -22,10 +22,11 @@ import cloudpickle
 
 from ._blobs import BLOB_BYTES_MIN, Blob, RecentBlobs
 from ._classes import correct_class, reduce_installed_sentinel
-from ._dask import DISK_SHUFFLE, DISK_SHUFFLE_HINT, is_disk_store
-from ._error import Error
+from ._dask import DISK_SHUFFLE, DISK_SHUFFLE_HINT, is_disk_store, is_group_hash
+from ._error import Error, PicklingError
 from ._folder import Folder
 from ._generators import reduce_generator
+from ._memory_maps import warn_of_memory_maps, writable_file_of
 from ._mesh import Mesh
 from ._named_actors.handle import NamedActor, parts_of
 from ._own_modules import is_installed, own_imports, own_modules, variables_of
@@ -35,6 +36,7 @@ from ._windows import ON_WINDOWS
 from ._windows.path_strings import warn_of_path_strings
 from ._windows.pickling import WindowsOnly, adapt_function, adapt_variables, reduce_for_peer
 from ._worker import nested, scope
+from ._worker.dask_groups import hash_group
 from ._worker.log_levels import LogLevels, WithLogLevels
 from ._worker.outcomes import name_class, reduce_exception, reduce_member
 
@@ -103,7 +105,8 @@ def pack_value(
         elif bundle := bundle_of(packer.module_names, by_value if imports else own_modules()):
             packed = packed._replace(bundle=bundle, handed_out=_pack_handed_out(bundle, recent, packer.variables))
         recent.forget_old(but=sum(isinstance(part, Blob) for part in packed.parts()) or 1)
-        return packed
+    warn_of_memory_maps(packer.mapped_files)
+    return packed
 
 
 @contextmanager
@@ -257,6 +260,8 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         self.module_names: set[str] = set()
         #: The variables that it has taken, and those that it leaves to another pickle.
         self.variables: set[_Variable] = set()
+        #: The files of the writable memory maps that it has copied.
+        self.mapped_files: set[str] = set()
         self._left_out = left_out
         self._withheld = withheld
 
@@ -312,9 +317,13 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
             return nested.mesh_of_call, (value._state.text,)
         if is_disk_store(kind):
             raise _Unsendable(DISK_SHUFFLE, DISK_SHUFFLE_HINT)
+        if file := writable_file_of(value):
+            self.mapped_files.add(file)
         return reduce_generator(value)
 
     def _reduce_function(self, function: Any) -> Any:
+        if is_group_hash(function) and submitting.get() is not None:
+            return scope.module_variable, (hash_group.__module__, hash_group.__name__)
         if function.__code__ is _DISPATCHER_CODE and _goes_along(function):
             return scope.make_dispatcher, (), dict(function.registry), None, None, scope.fill_dispatcher
         reduced = super().reducer_override(function)
@@ -474,4 +483,4 @@ def _refusal(value: Any, what: str, error: Exception) -> Error:
         named = {name: value.__globals__[name] for name in value.__code__.co_names if name in value.__globals__}
         named.update(zip(value.__code__.co_freevars, value.__closure__ or ()))
         through = next((f" (in its variable '{name}')" for name, its in named.items() if _why_unsendable(its)), "")
-    return Error(f"{what} cannot be sent to the peers: {error}{through}", hint)
+    return PicklingError(f"{what} cannot be sent to the peers: {error}{through}", hint)

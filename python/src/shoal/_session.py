@@ -18,7 +18,7 @@ from ._actors.options import UNSET
 from ._answer import Answer
 from ._backend import Backend
 from ._blobs import BlobStore
-from ._call_options import CallOptions, Submitter, submitter_of
+from ._call_options import CallOptions, OptionKeywords, Submitter, submitter_of
 from ._calling import Calling, OnError
 from ._error import Error
 from ._files import is_meant_as_it_is, target_of
@@ -36,7 +36,7 @@ from ._terms import Terms
 if TYPE_CHECKING:
     from concurrent.futures import Executor, Future
 
-    from typing_extensions import Self
+    from typing_extensions import Self, Unpack
 
     from ._actors.handle import Actor
     from ._dask_scheduler import DaskScheduler
@@ -290,31 +290,27 @@ class Session(Backend, PackageStore):
 
         return Scattered(value, self)
 
-    def executor(self) -> Executor:
-        """A ``concurrent.futures.Executor`` whose calls run on the peers."""
-        from ._executor import Executor
-
-        return Executor(self)
+    def executor(self, **options: Unpack[OptionKeywords]) -> Executor:
+        """A ``concurrent.futures.Executor`` whose calls run on the peers, with these :meth:`options`."""
+        return self.options(**options).executor()
 
     @contextmanager
-    def joblib(self) -> Iterator[None]:
+    def joblib(self, **options: Unpack[OptionKeywords]) -> Iterator[None]:
         """Runs joblib's loops, and so scikit-learn's, on the peers within a ``with`` block of this thread.
 
         ``n_jobs=-1``, the default there, stands for all slots of the mesh. The peers need joblib too.
+        The :meth:`options` apply to each batch of tasks.
         """
-        from ._joblib import use_backend
-
-        with use_backend(self):
+        with self.options(**options).joblib():
             yield
 
-    def dask(self) -> DaskScheduler:
+    def dask(self, **options: Unpack[OptionKeywords]) -> DaskScheduler:
         """A Dask scheduler whose tasks run on the peers: ``with mesh.dask():`` or ``x.compute(scheduler=mesh.dask())``.
 
         It serves arrays, frames, bags, ``delayed`` and xarray. The peers need Dask too.
+        The :meth:`options` apply to each task.
         """
-        from ._dask_scheduler import DaskScheduler
-
-        return DaskScheduler(self)
+        return self.options(**options).dask()
 
     def map(
         self,

@@ -7,7 +7,7 @@ import pickle
 import threading
 import time
 from collections import Counter, deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any
@@ -18,10 +18,11 @@ from ._blobs import Blob
 from ._call_options import CallOptions
 from ._error import Error
 from ._function import Function, pack, pack_arguments
-from ._futures import Call, Input, await_inputs, follow
+from ._futures import Call, Input, await_inputs, follow, sending
 from ._gathered import Gathered, Unwanted, end_call
 from ._http import Gateway, PeersLost
 from ._kept import KeptCall, KeptValues
+from ._left_files import LeftFileWarnings
 from ._named_actors.handle import Address
 from ._nested import key_for_calls, nesting_for
 from ._packed import bytes_of
@@ -91,6 +92,9 @@ class Calls:
         self._again: deque[list[Call]] = deque()
         self._threads = 0
         self._idle = 0
+        #: Threads that are in a callback of a future. It may wait for more calls, so they do not count as senders.
+        self._in_callbacks = 0
+        self.left_files = LeftFileWarnings()
         self._slots = 1
         self._slots_until = 0.0
         #: By the id of a peer: its slots, and the jobs that were sent there for their inputs.
@@ -146,15 +150,32 @@ class Calls:
         """Serves the handles in results."""
         return self._session._post_office().post(address, method, args, kwargs)
 
+    def _run_callback(self, callback: Callable[[], object]) -> None:
+        """Runs a callback of a future in a sending thread, which another thread may replace meanwhile."""
+        with self._changed:
+            self._in_callbacks += 1
+            if self._waiting or self._again:
+                self._wake()
+        try:
+            callback()
+        finally:
+            with self._changed:
+                self._in_callbacks -= 1
+
+    def _spare_senders(self) -> int:
+        """How many more threads may send. It is negative after a thread that was replaced has left its callback."""
+        return min(2 * self._slots, JOBS_MAX) - (self._threads - self._in_callbacks)
+
     def _wake(self) -> None:
         """Has a thread for what waits."""
         if self._idle:
             self._changed.notify()
-        elif self._threads < min(2 * self._slots, JOBS_MAX):
+        elif self._spare_senders() > 0:
             self._threads += 1
             threading.Thread(target=self._serve, name="shoal-calls", daemon=True).start()
 
     def _serve(self) -> None:
+        sending.run_callback = self._run_callback
         while self._wait():
             self._gather()
             self._look_for_slots()
@@ -196,6 +217,11 @@ class Calls:
     def _wait(self) -> bool:
         """Waits for calls. Returns whether there are any: else the thread ends."""
         with self._changed:
+            if self._spare_senders() < 0:
+                self._threads -= 1
+                # The surplus threads may be idle, and must then take over.
+                self._changed.notify()
+                return False
             while not self._waiting and not self._again:
                 self._idle += 1
                 has_come = self._changed.wait(IDLE_SECONDS_MAX)
@@ -279,7 +305,7 @@ class Calls:
         calls = [call for task in tasks for call in task]
         for call in calls:
             call._attempts += 1
-        watch = Gathered(tasks, self._free)
+        watch = Gathered(tasks, self._free, self.left_files)
         losses = max((call._losses for call in calls), key=len).copy()
         for call in calls:
             call._losses = losses
@@ -403,6 +429,8 @@ class Calls:
             batches.append(batch_of(data))
         title = f"{tasks[0][0]._function.name} × {sum(map(len, tasks)):,}"
         told: dict[str, Any] = {"owner": self.values.owner, "key": key_for_calls(self._session._key)}
+        if self._options.reports_files:
+            told["reports_files"] = True
         if any(call._function.packed.needs_mesh() or call._arguments.needs_mesh() for task in tasks for call in task):
             told["nesting"] = nesting_for(self._session, self._options.terms, blobs)
         return Work(

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import concurrent.futures
 import select
+import signal
 import socket
 import sys
+import threading
 import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from concurrent.futures import Future
+from contextlib import suppress
 from typing import Any, TypeVar
 
-#: On Windows, Ctrl-C does not interrupt a wait for a lock. So waits there are cut into steps of this length.
-STEP_SECONDS = 0.2 if sys.platform == "win32" else None
+#: Waits for locks are cut into steps of this length, so that Ctrl-C ends them. On Windows it interrupts no such wait.
+#: On Unix it interrupts every wait with a timeout, but none without one once Polars has installed its signal handler.
+STEP_SECONDS = 0.2 if sys.platform == "win32" else 60.0
 
 _Result = TypeVar("_Result")
 
@@ -20,41 +24,63 @@ _Result = TypeVar("_Result")
 class InterruptibleFuture(Future[Any]):
     """A future whose waits end on Ctrl-C."""
 
-    if sys.platform == "win32":
-
-        def result(self, timeout: float | None = None) -> Any:
-            self._wait_in_steps(timeout)
+    def result(self, timeout: float | None = None) -> Any:
+        self._wait_in_steps(timeout)
+        try:
             return super().result(0)
+        finally:
+            # The traceback of the future's exception must not keep the future alive.
+            del self
 
-        def exception(self, timeout: float | None = None) -> BaseException | None:
-            self._wait_in_steps(timeout)
-            return super().exception(0)
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        self._wait_in_steps(timeout)
+        return super().exception(0)
 
-        def _wait_in_steps(self, timeout: float | None) -> None:
-            deadline = time.monotonic() + (float("inf") if timeout is None else timeout)
-            while not self.done() and (left := deadline - time.monotonic()) > 0:
-                concurrent.futures.wait([self], min(left, STEP_SECONDS or left))
-
-
-if sys.platform == "win32":
-
-    def as_completed(fs: Iterable[Future[_Result]], timeout: float | None = None) -> Iterator[Future[_Result]]:
-        """Like :func:`concurrent.futures.as_completed`, but Ctrl-C ends the wait."""
-        pending = set(fs)
+    def _wait_in_steps(self, timeout: float | None) -> None:
         deadline = time.monotonic() + (float("inf") if timeout is None else timeout)
-        while pending:
-            left = deadline - time.monotonic()
-            step = min(left, STEP_SECONDS or left)
-            try:
-                for future in concurrent.futures.as_completed(pending, step):
-                    pending.remove(future)
-                    yield future
-            except concurrent.futures.TimeoutError:
-                if step == left:
-                    raise
+        while not self.done() and (left := deadline - time.monotonic()) > 0:
+            with suppress(concurrent.futures.TimeoutError, concurrent.futures.CancelledError):
+                super().exception(min(left, STEP_SECONDS))
 
-else:
-    as_completed = concurrent.futures.as_completed
+
+class InterruptibleLock:
+    """A reentrant lock for ``with`` blocks, whose waits end on Ctrl-C."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()
+
+    def __enter__(self) -> None:
+        while not self._lock.acquire(timeout=STEP_SECONDS):
+            pass
+
+    def __exit__(self, *_: object) -> None:
+        self._lock.release()
+
+
+def let_ctrl_c_interrupt_waits() -> None:
+    """Restores Python's default, which Polars changes, for a library that waits without a timeout."""
+    if sys.platform != "win32":
+        signal.siginterrupt(signal.SIGINT, True)
+
+
+def as_completed(fs: Iterable[Future[_Result]], timeout: float | None = None) -> Iterator[Future[_Result]]:
+    """Like :func:`concurrent.futures.as_completed`, but Ctrl-C ends the wait."""
+    deadline = time.monotonic() + (float("inf") if timeout is None else timeout)
+    pending = set(fs)
+    # A future that was yielded must not stay alive here.
+    del fs
+    while pending:
+        left = deadline - time.monotonic()
+        step = min(left, STEP_SECONDS)
+        try:
+            for future in concurrent.futures.as_completed(pending, step):
+                pending.remove(future)
+                finished = [future]
+                del future
+                yield finished.pop()
+        except concurrent.futures.TimeoutError:
+            if step == left:
+                raise
 
 
 def wait_for_all(futures: Collection[Future[Any]]) -> None:

@@ -18,10 +18,11 @@ from typing import Any, Callable
 
 import pyarrow as pa
 
-from . import classes, kept, log_levels, nested  # noqa: F401, pickles name their hooks
+from . import classes, dask_groups, dask_tasks, kept, log_levels, nested  # noqa: F401, pickles name their hooks
 from .batches import BatchCalls, cut
 from .context import copy_of_context
 from .control import ANSWER, BEGUN, CALLS_SECONDS_MAX, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
+from .left_files import LeftFiles
 from .outcomes import dump, dump_raised, raised_lines
 from .refusal import Refusal
 from .results import table_of_result
@@ -51,7 +52,8 @@ class Runner:
         self._loop: Any = None
         #: The settings that the imports of the current function have made.
         self._context = contextvars.Context()
-        self._surroundings = Surroundings(os.path.expanduser("~/work"))
+        self._call_folder = os.path.expanduser("~/work")
+        self._surroundings = Surroundings(self._call_folder)
         faulthandler.enable(2)
         nested.share_worker()
 
@@ -111,6 +113,7 @@ class Runner:
         until = None
         for name, function, arguments, kept_bytes_min in calls:
             began = shared_clock()
+            left_files = LeftFiles(self._call_folder) if self._request.get("reports_files") else None
             with Scope(self._paths) as scope:
                 try:
                     call = self._load(scope, name, function, arguments)
@@ -129,6 +132,8 @@ class Runner:
                     kind, data = Outcome.RAISED, dump_raised(error)
                 nested.end_call(has_returned=False)
                 call = None
+            if left_files is not None:
+                left_files.report(name)
             self._tidy()
             self._write_outcome(kind, shared_clock() - began, data)
             until = until or began + CALLS_SECONDS_MAX
