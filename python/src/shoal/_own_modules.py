@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import dis
 import functools
 import importlib.machinery
@@ -13,14 +14,19 @@ import sysconfig
 import types
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
+import cloudpickle
+
 from . import _worker
-from ._installed_folders import is_in_target_library
 from ._worker.wire import Source
 
 #: Paths and pieces of code about which something is remembered.
 REMEMBERED_MAX = 1 << 14
+
+#: The peers must have these libraries themselves, wherever the program's copies are installed.
+_PEER_LIBRARIES = frozenset({"dask", "joblib"})
 
 #: Inside of a call: the modules that have come as text.
 _given_sources: Mapping[str, Source] = {}
@@ -107,7 +113,31 @@ def _is_own(path: str) -> bool:
     real = os.path.join(os.path.realpath(path), "")
     if real.startswith(_installed_roots()) or {"site-packages", "dist-packages"} & {*real.split(os.sep)}:
         return False
-    return not is_in_target_library(real)
+    return not _is_in_target_library(Path(real))
+
+
+def _is_in_target_library(path: Path) -> bool:
+    """Whether the peers must have a file that ``pip install --target`` has put outside of ``site-packages``.
+
+    Such a folder normally counts as the program's own code. That cannot work for the folder that has cloudpickle,
+    which would serialize itself without end, nor for the libraries whose tasks the peers run.
+    """
+    pickler = Path(cloudpickle.__file__).resolve().parent
+    for package in (path, *path.parents):
+        is_needed = package.name in _PEER_LIBRARIES or package.parent == pickler.parent
+        if package == pickler or (is_needed and package.name in _installed_names(package.parent)):
+            return True
+    return False
+
+
+@functools.cache
+def _installed_names(folder: Path) -> frozenset[str]:
+    """The top-level files and folders that installed distributions list. The program's files may be beside them."""
+    names: set[str] = set()
+    for record in folder.glob("*.dist-info/RECORD"):
+        with suppress(OSError, ValueError, csv.Error), record.open(encoding="utf-8", newline="") as file:
+            names.update(row[0].partition("/")[0] for row in csv.reader(file) if row)
+    return frozenset(names)
 
 
 @functools.cache
