@@ -140,12 +140,14 @@ pub fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut logical_rules = Optimizer::new().rules;
     shoal_optimizer::BoundedInlining::replace(&mut logical_rules);
     JoinOrder::insert(&mut logical_rules);
+    shoal_optimizer::CorrectDependencies::insert(&mut logical_rules);
     logical_rules.push(Arc::new(shoal_optimizer::ReshapeLongConditions));
     logical_rules.push(Arc::new(shoal_optimizer::NormalizeInlinedNans));
     let mut state = SessionStateBuilder::new()
         .with_config(settings())
         .with_runtime_env(env)
         .with_expr_planners(vec![Arc::new(shoal_optimizer::FieldAccessPlanner)])
+        .with_relation_planners(vec![Arc::new(shoal_optimizer::CorrectDependencies)])
         .with_default_features()
         .with_analyzer_rule(Arc::new(shoal_optimizer::CheckConstantOverflow))
         .with_query_planner(Arc::new(PipePlanner))

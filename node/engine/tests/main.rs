@@ -6,6 +6,7 @@ mod blocks;
 mod compressed;
 mod csv;
 mod delta_scans;
+mod dependencies;
 mod dictionaries;
 mod formats;
 mod front_end;

@@ -15,6 +15,7 @@
 //! | `barriers` | keeps conditions away from rows that are gone; see [`BARRIER_COLUMN`] |
 //! | `bounded_inlining` | keeps filters from growing as they move down; see [`BoundedInlining`] |
 //! | `field_access` | plans `s.field` and `m[key]`; see [`FieldAccessPlanner`] |
+//! | `functional_dependencies` | removes false keys of aggregates; see [`CorrectDependencies`] |
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
 //! | `lambda_variables` | keeps the variables of lambdas apart from columns; see [`RenumberLambdaVariables`] |
 //! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
@@ -34,6 +35,7 @@ mod analyzer;
 mod barriers;
 mod bounded_inlining;
 mod field_access;
+mod functional_dependencies;
 pub mod internals;
 mod join_order;
 mod lambda_variables;
@@ -51,6 +53,7 @@ pub use analyzer::{
 pub use barriers::BARRIER_COLUMN;
 pub use bounded_inlining::BoundedInlining;
 pub use field_access::FieldAccessPlanner;
+pub use functional_dependencies::CorrectDependencies;
 pub use join_order::JoinOrder;
 pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;

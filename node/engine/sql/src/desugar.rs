@@ -2,6 +2,7 @@
 
 mod at_time_zone;
 mod clauses;
+mod default_frames;
 mod duplicate_aggregates;
 mod exact_numbers;
 mod function_macros;
@@ -38,5 +39,5 @@ pub fn desugar(statement: &mut Statement) -> Result<()> {
     exact_numbers::desugar(statement);
     volatile_calls::desugar(statement)?;
     duplicate_aggregates::desugar(statement);
-    Ok(())
+    default_frames::desugar(statement)
 }
