@@ -54,4 +54,6 @@ pub mod sums {
 }
 
 pub use acceptor::{Acceptor, Change};
+#[doc(hidden)]
+pub use proposal::ChosenValue;
 pub use proposal::{Action, Decision, Ending, Failure, IsBuiltOn, Outcome, Proposal};

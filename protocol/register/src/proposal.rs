@@ -2,6 +2,7 @@
 
 mod attempt;
 mod backoff;
+mod chain;
 mod former_names;
 mod outcome;
 mod phase;
@@ -16,6 +17,7 @@ use shoal_types::{AcceptReply, Ballot, PeerId, PrepareReply, RegisterReply};
 use crate::quorum::Quorum;
 use attempt::Attempts;
 pub use attempt::IsBuiltOn;
+pub use chain::ChosenValue;
 pub use outcome::{Action, Decision, Ending, Failure, Outcome};
 use phase::{AcceptPhase, Phase, PreparePhase};
 
@@ -67,6 +69,8 @@ pub struct Proposal<C> {
     reads_first: bool,
     reads_on_retry: bool,
     is_built_on: IsBuiltOn,
+    /// What a quorum has accepted from this proposal.
+    chosen: Option<ChosenValue>,
     /// An injected bug: a newer value rules out an attempt before a quorum holds it.
     #[cfg(test)]
     buries_too_early: bool,
@@ -127,6 +131,7 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
             reads_first: false,
             reads_on_retry: false,
             is_built_on: |_, _, _| None,
+            chosen: None,
             #[cfg(test)]
             buries_too_early: false,
         }
@@ -221,6 +226,7 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
                 phase.accepted.insert(from);
                 if self.quorum.reached(|peer| phase.accepted.contains(peer)) {
                     let outcome = phase.outcome.clone();
+                    self.chosen = Some(ChosenValue { ballot: self.ballot, value: phase.value.clone() });
                     return self.end(Action::Done(outcome));
                 }
             }

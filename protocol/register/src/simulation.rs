@@ -10,7 +10,7 @@ use bytes::Bytes;
 use shoal_types::{Ballot, PeerId, RegisterEntry, RegisterKey, RegisterOp, RegisterReply};
 
 use crate::linearizability::{Kind, Op, Value, is_linearizable};
-use crate::{Acceptor, Action, Change, Decision, Ending, Failure, Proposal};
+use crate::{Acceptor, Action, Change, ChosenValue, Decision, Ending, Failure, Proposal};
 
 /// An injected bug, which the check must find.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -144,6 +144,9 @@ struct World {
     at_rest: Option<(Ballot, u64)>,
     /// How often an acceptor has forgotten one.
     forgotten: usize,
+    /// The last write of each client, with its layout, if clients chain their writes.
+    chains: Option<BTreeMap<usize, (u32, ChosenValue)>>,
+    chained: usize,
 }
 
 fn id(peer: usize) -> PeerId {
@@ -212,6 +215,8 @@ impl World {
             quiet_until: 0,
             at_rest: None,
             forgotten: 0,
+            chains: None,
+            chained: 0,
         };
         for client in 0..CLIENTS {
             world.after(1, 20, Event::Next { client });
@@ -428,7 +433,12 @@ impl World {
             Bug::BuriesTooEarly => proposal.with_lineage(is_built_on).that_buries_too_early(),
             _ => proposal.with_lineage(is_built_on),
         };
-        let actions = proposal.start();
+        let last = self.chains.as_mut().zip(client).and_then(|(chains, client)| chains.remove(&client));
+        let actions = match last.filter(|(of, _)| *of == layout) {
+            Some((_, chosen)) => proposal.start_after(chosen),
+            None => proposal.start(),
+        };
+        self.chained += usize::from(proposal.in_doubt());
         self.running.insert(op, Running { client, layout, invoked: self.now, want, proposal });
         self.after(GIVE_UP_MS, 100, Event::GiveUp { op });
         self.act(op, actions);
@@ -451,7 +461,10 @@ impl World {
     }
 
     fn end(&mut self, op: usize, result: Result<(Value, Ending), Failure>) {
-        let Some(Running { client, invoked, want, .. }) = self.running.remove(&op) else { return };
+        let Some(Running { client, layout, invoked, want, mut proposal }) = self.running.remove(&op) else { return };
+        if let (Some(chains), Some(client), Some(chosen)) = (&mut self.chains, client, proposal.take_chosen()) {
+            chains.insert(client, (layout, chosen));
+        }
         self.finished += 1;
         let known = match result {
             Ok((saw, ending)) => {
@@ -535,6 +548,18 @@ fn every_history_is_linearizable_whatever_is_lost_doubled_or_restarted() {
     assert!(unknown > 600, "{unknown} of unknown end");
     assert!(settled > 300, "{settled} layouts settled");
     assert!(forgotten > 400, "{forgotten} removals forgotten");
+}
+
+#[test]
+fn writes_that_skip_the_prepare_phase_are_linearizable() {
+    let mut chained = 0;
+    for seed in 0..300 {
+        let mut world = World { chains: Some(BTreeMap::new()), ..World::new(seed, Bug::None) };
+        world.run();
+        assert!(is_linearizable(&world.history), "seed {seed}: {:#?}", world.history);
+        chained += world.chained;
+    }
+    assert!(chained > 1_000, "{chained} chained");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! a layout.
 
 pub mod acceptor;
+mod chains;
 pub(crate) mod contention;
 mod far_writers;
 pub(crate) mod fence;
@@ -33,6 +34,7 @@ pub struct Consensus {
     fence: Mutex<Fence>,
     /// The highest ballot that was observed.
     highest_ballot: BallotHint,
+    chains: chains::Chains,
     /// Slots for peers that write the same register.
     contention: ContentionManager,
     /// Registers that wait for the second phase of a far writer.
@@ -50,6 +52,7 @@ impl Consensus {
             actor: ActorHandle::default(),
             fence: Mutex::default(),
             highest_ballot: BallotHint::default(),
+            chains: chains::Chains::default(),
             contention: ContentionManager::default(),
             reservations: Default::default(),
             waiting: Level::default(),

@@ -28,6 +28,8 @@ pub(super) struct PreparePhase {
 pub(super) struct AcceptPhase {
     /// The result once a quorum has accepted.
     pub(super) outcome: Outcome,
+    /// What was sent. It differs from the outcome's value if others have built on that.
+    pub(super) value: Option<Bytes>,
     pub(super) accepted: BTreeSet<PeerId>,
     pub(super) missing: MissingAcceptors,
 }

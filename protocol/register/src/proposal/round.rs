@@ -61,7 +61,7 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
     }
 
     /// Writes what `change` has made of `before`.
-    fn write(&mut self, before: Option<Bytes>, value: Option<Bytes>) -> Vec<Action> {
+    pub(super) fn write(&mut self, before: Option<Bytes>, value: Option<Bytes>) -> Vec<Action> {
         let sends = self.accept(value.clone(), Outcome { value: value.clone(), ending: Ending::Written });
         let (step, ballot, open) = (self.step, self.ballot, self.acceptors.clone());
         self.attempts.begin(Attempt { step, ballot, before, value, open });
@@ -69,9 +69,9 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
     }
 
     fn accept(&mut self, value: Option<Bytes>, outcome: Outcome) -> Vec<Action> {
-        let sends = self.send(&RegisterOp::Accept { ballot: self.ballot, value });
-        self.phase =
-            Phase::Accepting(AcceptPhase { outcome, accepted: BTreeSet::new(), missing: MissingAcceptors::default() });
+        let sends = self.send(&RegisterOp::Accept { ballot: self.ballot, value: value.clone() });
+        let missing = MissingAcceptors::default();
+        self.phase = Phase::Accepting(AcceptPhase { outcome, value, accepted: BTreeSet::new(), missing });
         sends
     }
 

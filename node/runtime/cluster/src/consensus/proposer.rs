@@ -58,6 +58,8 @@ pub enum ProposalStart {
     /// Prepares at once, for a write that depends on an earlier read. If rejected, it
     /// asks whether the condition still holds, and what became of its own attempt.
     Racing,
+    /// Like [`ProposalStart::Racing`], but skips the prepare phase after this peer's own write.
+    Chained,
     /// Prepares first, and waits for a slot if the register is contended.
     Preparing,
     /// Prepares at once: the caller holds a slot ([`Slot`]).
@@ -95,7 +97,7 @@ impl Consensus {
         let mut proposal = proposal.above(above).with_lineage(is_built_on);
         match begin {
             ProposalStart::Reading => proposal = proposal.with_quorum_read(),
-            ProposalStart::Racing => proposal = proposal.with_quorum_read_on_retry(),
+            ProposalStart::Racing | ProposalStart::Chained => proposal = proposal.with_quorum_read_on_retry(),
             ProposalStart::Preparing | ProposalStart::WithSlot => {}
         }
         proposal.end_below(ceiling(layout));
@@ -142,23 +144,24 @@ impl Consensus {
         let (answers, mut incoming) = mpsc::unbounded();
         let (mut stale, mut is_stale) = (None, false);
         // Proposals for a layout do not queue.
-        let mut slots_left = if moved.is_some() && !matches!(begin, ProposalStart::Racing | ProposalStart::WithSlot) {
-            SLOTS_MAX
-        } else {
-            0
-        };
+        let queues = matches!(begin, ProposalStart::Reading | ProposalStart::Preparing);
+        let mut slots_left = if moved.is_some() && queues { SLOTS_MAX } else { 0 };
         let begun = |own| HeldSlot { until: self.ports.clock.now() + contention::SLOT_TIME, _own: own };
         let mut slot = match begin {
             ProposalStart::Preparing if slots_left > 0 => {
                 self.slot_if_contended(key).await.map(|slot| begun(Some(slot)))
             }
             ProposalStart::WithSlot => Some(begun(None)),
-            ProposalStart::Reading | ProposalStart::Racing | ProposalStart::Preparing => None,
+            ProposalStart::Reading | ProposalStart::Racing | ProposalStart::Chained | ProposalStart::Preparing => None,
         };
         if slot.is_some() {
             proposal.begin_slot();
         }
-        let mut actions = proposal.start();
+        let is_chained = begin == ProposalStart::Chained;
+        let mut actions = match is_chained.then(|| self.chains.take(key, layout)).flatten() {
+            Some(chosen) => proposal.start_after(chosen),
+            None => proposal.start(),
+        };
         loop {
             self.highest_ballot.note(layout, proposal.highest_ballot());
             for action in actions {
@@ -188,7 +191,12 @@ impl Consensus {
                             let _ = answers.unbounded_send(Event::Retry { slot, got_none });
                         });
                     }
-                    Action::Done(outcome) => return Ok(outcome),
+                    Action::Done(outcome) => {
+                        if let Some(chosen) = proposal.take_chosen().filter(|_| is_chained) {
+                            self.chains.remember(key, layout, chosen, self.ports.clock.now());
+                        }
+                        return Ok(outcome);
+                    }
                     Action::Failed(failure) => match (stale.take(), moved) {
                         (Some(_), Some(_)) => is_stale = true,
                         (Some(stale), None) => return Err(stale),
