@@ -360,7 +360,7 @@ const MODULES: [(&str, &[&str]); 22] = [
             "result_cache",
         ],
     ),
-    ("actors", &["common", "metadata", "chunks", "gc", "objects", "flow_messages", "capabilities", "jobs"]),
+    ("actors", &["common", "metadata", "chunks", "gc", "objects", "keys", "flow_messages", "capabilities", "jobs"]),
     ("streams", &["common", "metadata", "gc", "objects", "keys", "jobs"]),
     ("transfers", &["common", "metadata", "objects"]),
     (

@@ -1,6 +1,9 @@
 //! The stored record of a named actor.
 
-use shoal_actor::{ActorClass, ActorCode, Alarm, Batch, Effects, Head, Letter, Marker, Outcome, QueuedLetter, Turn};
+use shoal_actor::{
+    ActorClass, ActorCode, Alarm, Batch, Effects, Head, JobRequest, JobSpec, Letter, Marker, Outcome, PendingJob,
+    QueuedLetter, Schedule, Turn,
+};
 use shoal_types::{Caller, ObjectName};
 
 use crate::memory;
@@ -18,7 +21,7 @@ pub(crate) fn run(bytes: &[u8]) {
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let new = Head::new(1, class(), Caller::Owner, 1);
     let batch = Batch { number: 1, since: new.version, messages: vec!["message".into()], ..Batch::default() };
-    let mut turn = Turn::new(&new, 2);
+    let mut turn = Turn::new(&name(), &new, 2);
     turn.add_batch(&batch, &Caller::Owner);
     let outcome = Outcome::succeeded("reply".into(), Effects::default());
     let mut busy = turn.finish("state".into(), vec![outcome]).next.expect("a changed head");
@@ -26,7 +29,11 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     busy.outbox.push_back(QueuedLetter { number: 1, letter });
     busy.alarm = Some(Alarm { at_ms: 9, owner: Caller::Owner });
     busy.marker = Some(Marker { due_ms: 9, nonce: 7 });
-    [new, busy].iter().map(|head| head.encode().expect("a head").into()).collect()
+    let mut extended = busy.clone();
+    extended.extension.schedule = Some(Schedule::Cron { pattern: "@daily".into(), zone: "UTC".into() });
+    let request = JobRequest { spec: JobSpec::Script("SELECT 1".into()), tag: "tag".into() };
+    extended.extension.jobs.insert(2, PendingJob { request, owner: Caller::Owner, attempt: 0, is_restored: false });
+    [new, busy, extended].iter().map(|head| head.encode().expect("a head").into()).collect()
 }
 
 pub(crate) fn class() -> ActorClass {

@@ -51,6 +51,8 @@
 //!   GET    /v1/actors                   those that run; DELETE /v1/actors/ID kills one
 //!   GET    /v1/named-actors?prefix=     the durable ones; POST /v1/named-actors/NAME calls one, DELETE removes it
 //!   DELETE /v1/unreadable-calls/NAME?to=  discards the calls of one that another cannot read
+//!   GET    /v1/dead-letters/NAME        the calls that have failed at one; POST retries or drops them
+//!   POST   /v1/actor-holds              pauses or resumes their background work
 //! ```
 //!
 //! [`Gateway`] serves a running [`Peer`](shoal_runtime::Peer); [`Client`] is

@@ -48,7 +48,7 @@ pub(crate) use copy::CopyRequest;
 pub(crate) use credentials::CredentialRequest;
 pub(crate) use garbage::GcRequest;
 pub(crate) use keys::{AdoptionRequest, KeyRequest};
-pub(crate) use named_actors::DiscardView;
+pub(crate) use named_actors::{DeadLetterRequest, DiscardView, FoundView};
 pub(crate) use recover::RecoverRequest;
 pub(crate) use rename::RenameRequest;
 pub(crate) use scrub::ScrubRequest;
@@ -161,6 +161,8 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/named-actors", get(named_actors::list))
         .route("/v1/named-actors/{*name}", post(named_actors::call).delete(named_actors::remove))
         .route("/v1/unreadable-calls/{*name}", delete(named_actors::discard))
+        .route("/v1/dead-letters/{*name}", get(named_actors::dead_letters).post(named_actors::resolve_dead_letters))
+        .route("/v1/actor-holds", post(named_actors::change_holds))
         .route("/v1/actor-code/{bucket}/{id}", put(named_actors::put_code))
         .route("/v1/sql/tables", post(sql::tables).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))
         .route("/v1/sql/watch", post(streams::watch).layer(DefaultBodyLimit::max(sql::SQL_BYTES_MAX)))

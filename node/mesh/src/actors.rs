@@ -1,7 +1,7 @@
 //! The named actors of a mesh.
 
 use futures::{StreamExt, TryStreamExt, stream};
-use shoal_runtime::NamedActorSummary;
+use shoal_runtime::{DeadLetterAction, DeadLetterList, NamedActorSummary};
 use shoal_tasks::{Actor, NamedActor};
 use shoal_types::Result;
 
@@ -57,6 +57,23 @@ impl Mesh {
                 discarded => total += discarded,
             }
         }
+    }
+
+    /// Lists the messages on which an actor has failed, and those that it has sent to an actor of another type.
+    pub async fn dead_letters(&self, name: &str) -> Result<DeadLetterList> {
+        self.parts.retry(|| self.peer.dead_letters(name)).await
+    }
+
+    /// Delivers the dead letters with these ids again, and returns how many it has found.
+    ///
+    /// One that fails again returns to the queue with a new id.
+    pub async fn retry_dead_letters(&self, name: &str, ids: &[u64]) -> Result<u64> {
+        self.parts.retry(|| self.peer.resolve_dead_letters(name, ids.to_vec(), DeadLetterAction::Retry)).await
+    }
+
+    /// Deletes the dead letters with these ids, and returns how many it has found.
+    pub async fn drop_dead_letters(&self, name: &str, ids: &[u64]) -> Result<u64> {
+        self.parts.retry(|| self.peer.resolve_dead_letters(name, ids.to_vec(), DeadLetterAction::Drop)).await
     }
 
     /// Deletes an actor with its state, its alarm, and the messages that it has yet to send.

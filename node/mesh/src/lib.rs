@@ -60,11 +60,11 @@ pub use builder::MeshBuilder;
 pub use logs::TaskLog;
 pub use mesh::{Mesh, PeerSummary};
 pub use shipping::ship;
-pub use shoal_runtime::NamedActorSummary;
+pub use shoal_runtime::{DeadLetterList, DeadLetterSummary, NamedActorSummary};
 pub use shoal_tasks::{
     Actor, ActorContext, Broadcast, BroadcastObject, Cached, Chunk, CsvOptions, Dataset, FromObject, Function, Handle,
-    Input, InputFile, Job, Key, Map, MapReduce, NamedActor, ObjectNames, Outcome, Pipeline, Progress, Rows, Sources,
-    StoredState, Submission, Task, Tasks, TextOptions, Value, Values, is_cancelled,
+    Input, InputFile, Job, JobOutcome, Key, Map, MapReduce, NamedActor, ObjectNames, Outcome, Pipeline, Progress, Rows,
+    Sources, StoredState, Submission, Task, Tasks, TextOptions, Value, Values, is_cancelled,
 };
 pub use shoal_types::{Error, ErrorClass, ErrorCode, JobId, PeerId, Result};
 pub use task_mesh::{TaskMesh, this_mesh};

@@ -1,5 +1,6 @@
 //! Hosts the actors of users: durable ones with a name, and processes that last as long as a connection.
 
+pub(crate) mod error_kind;
 pub(crate) mod named;
 pub(crate) mod user;
 

@@ -34,6 +34,9 @@ const AGE_MAX: Duration = Duration::from_secs(2);
 /// The least time between two reads, however many unknown keys are shown.
 const READ_GAP: Duration = Duration::from_millis(50);
 
+/// The id of a key that was left behind by a restore. Its work keeps its rights, and nobody can log in with it.
+pub(crate) const LEFT_BEHIND_KEY: KeyId = KeyId::from_bytes([0; 10]);
+
 /// Makes, removes and recognizes keys.
 pub(crate) struct Keys {
     node: Arc<Node>,
@@ -115,7 +118,7 @@ impl Keys {
     pub(crate) async fn ending_of(&self, key: &Key) -> Result<Option<String>> {
         let how = if key.is_expired(self.ports.clock.wall_ms()) {
             "has expired"
-        } else if self.find(key.id).await?.is_none() {
+        } else if key.id != LEFT_BEHIND_KEY && self.find(key.id).await?.is_none() {
             "was removed"
         } else {
             return Ok(None);

@@ -47,8 +47,12 @@ mod transfers;
 mod tests;
 
 #[doc(hidden)]
-pub use actors::named::{ActorAnswer, ActorRequest, ActorRunner, ActorWork, ShippedActorRunner, TurnInput, TurnOutput};
-pub use actors::named::{NamedActorPage, NamedActorSummary};
+pub use actors::error_kind::error_kind;
+#[doc(hidden)]
+pub use actors::named::{
+    ActorAnswer, ActorRequest, ActorRunner, ActorWork, HoldReport, ShippedActorRunner, TurnInput, TurnOutput,
+};
+pub use actors::named::{DeadLetterList, DeadLetterSummary, NamedActorPage, NamedActorSummary};
 pub use actors::user::{ActorList, ActorSummary};
 pub use admin::disaster::{RecoveryCommand, RecoveryReport, RecoveryUpdate};
 pub use admin::doctor::Examination;
@@ -66,9 +70,12 @@ pub use jobs::worker::waiters::WAITERS_PER_SLOT;
 pub use keys::scratch::scratch_folder;
 pub use node::peer::Peer;
 pub use node::peer::jobs::JobListOptions;
+pub use node::peer::keys::AdoptedWork;
 #[doc(hidden)]
 pub use node::peer::temporary::{HeldChunks, TemporaryStore};
 pub use remote::RemoteCacheUsage;
+#[doc(hidden)]
+pub use shoal_actor::DeadLetterAction;
 pub use shoal_cluster::common::background::LoopStatus;
 #[doc(hidden)]
 pub use shoal_cluster::common::background::record_round;
@@ -90,6 +97,8 @@ pub use shoal_cluster::membership::role::{remembered_name, remembered_role};
 pub use shoal_cluster::membership::secrets::{is_remembered_secret, remembered_secrets};
 pub use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
 pub use shoal_objects::metadata::history::ObjectHistory;
+#[doc(hidden)]
+pub use shoal_objects::metadata::system_record::SystemRecord;
 pub use shoal_objects::metadata::version_id::VersionId;
 pub use shoal_objects::metadata::versions::NoncurrentVersion;
 #[doc(hidden)]

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, ObjectName, Result};
 
-use crate::ActorClass;
+use crate::{ActorClass, JobRequest, Schedule};
 
 /// A client that has one batch at a time under way to each actor.
 pub type CallerId = [u8; 16];
@@ -13,6 +13,14 @@ pub type CallerId = [u8; 16];
 pub type SenderId = (ObjectName, u64);
 
 pub type Replies = Vec<Result<Bytes>>;
+
+/// The serialized value of an actor.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct State {
+    pub bytes: Bytes,
+    /// Describes the types that wrote a Rust state. It is empty in Python, and for states of release 0.5.0.
+    pub layout: Bytes,
+}
 
 /// Calls of one client, which are made in their order, and all or none. An empty one asks for the actor's version.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,16 +65,29 @@ pub struct Call {
     /// The same whenever this call is run.
     pub id: String,
     pub input: Input,
+    /// Whether it becomes a dead letter if it fails, because no client waits for it.
+    pub is_unattended: bool,
 }
 
+/// Dead letters store it, so add variants only at the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Input {
     Construct(Bytes),
     Message(Bytes),
-    Alarm,
+    /// `at_ms` is the time for which it was set.
+    Alarm {
+        at_ms: u64,
+    },
+    /// The end of a job: the frames of its answer, or its error.
+    JobOutcome {
+        tag: Bytes,
+        result: Result<Vec<Bytes>>,
+    },
+    /// A Python function that runs outside of any turn, and without a state.
+    Function(Bytes),
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AlarmChange {
     #[default]
     Keep,
@@ -75,6 +96,7 @@ pub enum AlarmChange {
     Set {
         at_ms: u64,
     },
+    Repeat(Schedule),
 }
 
 /// What a call does beside changing the state. Both are stored together.
@@ -82,6 +104,8 @@ pub enum AlarmChange {
 pub struct Effects {
     pub letters: Vec<Letter>,
     pub alarm: AlarmChange,
+    pub jobs: Vec<JobRequest>,
+    pub removes_actor: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,20 +116,53 @@ pub struct Outcome {
     pub effects: Effects,
     /// Whether the code could not read the message, so that the call never began.
     pub is_unreadable: bool,
+    /// Whether a failed call has changed the state, if that is known.
+    pub has_changed_state: Option<bool>,
+}
+
+impl<T: Into<Bytes>> From<T> for State {
+    fn from(bytes: T) -> Self {
+        Self { bytes: bytes.into(), layout: Bytes::new() }
+    }
+}
+
+impl Input {
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Self::Construct(bytes) | Self::Message(bytes) | Self::Function(bytes) => bytes.len(),
+            Self::Alarm { .. } => 0,
+            Self::JobOutcome { tag, result } => tag.len() + result.iter().flatten().map(Bytes::len).sum::<usize>(),
+        }
+    }
 }
 
 impl Outcome {
     pub fn succeeded(reply: Bytes, effects: Effects) -> Self {
-        Self { reply: Ok(reply), failure: None, effects, is_unreadable: false }
+        Self { reply: Ok(reply), failure: None, effects, is_unreadable: false, has_changed_state: None }
     }
 
     /// Of a call that has changed nothing.
     pub fn failed(error: Error) -> Self {
-        Self { failure: Some(error.to_string()), reply: Err(error), effects: Effects::default(), is_unreadable: false }
+        Self {
+            failure: Some(error.to_string()),
+            reply: Err(error),
+            effects: Effects::default(),
+            is_unreadable: false,
+            has_changed_state: Some(false),
+        }
     }
 
     pub fn unreadable(error: Error) -> Self {
         Self { is_unreadable: true, ..Self::failed(error) }
+    }
+
+    /// Whether a run of the code must not begin another call after this one.
+    pub fn ends_run(&self) -> bool {
+        self.is_unreadable || self.effects.removes_actor
+    }
+
+    pub fn reply_bytes(&self) -> usize {
+        self.reply.as_ref().map_or(0, Bytes::len)
     }
 }
 

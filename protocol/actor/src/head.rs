@@ -6,16 +6,25 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Caller, Error, ObjectName, Result, wire};
 
-use crate::{ActorClass, CallerId, Delivery, Letter, Replies, SenderId, ShippedCode};
+use crate::{
+    ActorClass, ActorCode, ArchiveRef, CallerId, DeadLetters, Delivery, Letter, PendingJob, Replies, Schedule,
+    SenderId, State,
+};
 
 const FORMAT: u8 = 1;
 
-/// The format of a head that names shipped code. Release 0.5.0 refuses it, and reads all other heads.
+/// The format of a head that names shipped code. Release 0.5.0 refuses it.
 const SHIPPED_FORMAT: u8 = 2;
 
+/// The format of a head that is followed by its [`Extension`]. Release 0.5.0 refuses it too.
+const EXTENDED_FORMAT: u8 = 3;
+
+/// A removed actor keeps its record for as long as clients repeat their calls.
+const REMOVAL_DELAY_MS: u64 = 120_000;
+
 /// A caller's last replies are kept for so long, and with many callers or bytes for the shorter time.
-const REMEMBERED_MS: u64 = 600_000;
-const REMEMBERED_MS_MIN: u64 = 60_000;
+pub(crate) const REMEMBERED_MS: u64 = 600_000;
+pub(crate) const REMEMBERED_MS_MIN: u64 = 60_000;
 const CALLERS_FEW: usize = 256;
 const REPLY_BYTES_FEW: usize = 1 << 20;
 
@@ -30,7 +39,7 @@ const DELIVERY_LETTERS_MAX: usize = 256;
 const DELIVERY_BYTES_MAX: usize = 1 << 20;
 
 /// The most letters of a failure that are kept.
-const FAILURE_CHARS_MAX: usize = 300;
+pub(crate) const FAILURE_CHARS_MAX: usize = 300;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {
@@ -55,6 +64,25 @@ pub struct Head {
     pub marker: Option<Marker>,
     /// The last failure of a letter or an alarm, which has no caller to hear of it.
     pub failure: Option<String>,
+    #[serde(skip)]
+    pub extension: Extension,
+}
+
+/// The parts of a head that release 0.5.0 lacks. While it is empty, the head keeps that release's format.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extension {
+    pub(crate) layout: Bytes,
+    /// Where the records of earlier callers are, oldest first.
+    pub archives: Vec<ArchiveRef>,
+    /// Sets the alarm again whenever it rings.
+    pub schedule: Option<Schedule>,
+    /// An alarm that came due after its key had ended. Adoption sets it again.
+    pub suspended_alarm: Option<Alarm>,
+    /// The jobs whose outcome the actor has not taken yet, by their numbers.
+    pub jobs: BTreeMap<u64, PendingJob>,
+    pub dead_letters: DeadLetters,
+    /// When the actor has removed itself. The head then only sends what is left, and recognizes repeated calls.
+    pub removed_ms: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,30 +132,82 @@ impl Head {
             alarm: None,
             marker: None,
             failure: None,
+            extension: Extension::default(),
         }
     }
 
     pub fn encode(&self) -> Result<Bytes> {
-        let format = if self.shipped_code().next().is_some() { SHIPPED_FORMAT } else { FORMAT };
+        if self.is_extended() {
+            return wire::encode(&(EXTENDED_FORMAT, self, &self.extension));
+        }
+        let format = if self.code().any(|code| code.shipped().is_some()) { SHIPPED_FORMAT } else { FORMAT };
         wire::encode(&(format, self))
     }
 
-    /// The shipped code that the actor and its unsent letters need.
-    pub fn shipped_code(&self) -> impl Iterator<Item = &ShippedCode> {
-        let of_letters = self.outbox.iter().map(|queued| &queued.letter.class);
-        std::iter::once(&self.class).chain(of_letters).filter_map(|class| class.code.shipped())
+    pub fn is_extended(&self) -> bool {
+        self.extension != Extension::default()
+    }
+
+    pub fn is_removed(&self) -> bool {
+        self.extension.removed_ms.is_some()
+    }
+
+    pub fn stored_state(&self) -> State {
+        State { bytes: self.state.clone(), layout: self.extension.layout.clone() }
+    }
+
+    /// The code that the actor and its unsent letters need.
+    pub fn code(&self) -> impl Iterator<Item = &ActorCode> {
+        let letters = self.outbox.iter().map(|queued| &queued.letter).chain(self.extension.dead_letters.refused());
+        std::iter::once(&self.class).chain(letters.map(|letter| &letter.class)).map(|class| &class.code)
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self> {
         match wire::decode_prefix::<u8>(bytes)?.0 {
             FORMAT | SHIPPED_FORMAT => Ok(wire::decode::<(u8, Self)>(bytes)?.1),
+            EXTENDED_FORMAT => {
+                let (_, head, extension) = wire::decode::<(u8, Self, Extension)>(bytes)?;
+                Ok(Self { extension, ..head })
+            }
             later => Err(Error::invalid(format!("the actor is stored in the format {later}"), "upgrade this peer")),
         }
     }
 
-    /// When it has work that no call brings: at once for letters, or at its alarm.
-    pub fn due_ms(&self, sends_letters: bool) -> Option<u64> {
-        (sends_letters && !self.outbox.is_empty()).then_some(0).or(self.alarm.as_ref().map(|alarm| alarm.at_ms))
+    /// Whether it has letters to send or jobs to finish.
+    pub fn has_outgoing_work(&self) -> bool {
+        !self.outbox.is_empty() || !self.extension.jobs.is_empty()
+    }
+
+    /// When it has work that no call brings: at once for letters and jobs, at its alarm, or at its deletion.
+    pub fn due_ms(&self, sends_work: bool) -> Option<u64> {
+        let alarm_ms = self.alarm.as_ref().map(|alarm| alarm.at_ms);
+        (sends_work && self.has_outgoing_work()).then_some(0).or(alarm_ms).or(self.deletion_ms())
+    }
+
+    /// From when on the record of a removed actor may be deleted, once no sender would repeat a letter.
+    pub fn deletion_ms(&self) -> Option<u64> {
+        let removed_ms = self.extension.removed_ms.filter(|_| !self.has_outgoing_work())?;
+        Some(removed_ms.saturating_add(REMOVAL_DELAY_MS))
+    }
+
+    /// Each remembered sender with the number of its last letter.
+    pub fn senders(&self) -> impl Iterator<Item = (&SenderId, u64)> {
+        self.senders.iter().map(|(sender, last)| (sender, *last))
+    }
+
+    /// Whether every letter of the delivery has come before.
+    pub fn has_taken(&self, delivery: &Delivery) -> bool {
+        let last = self.senders.get(&delivery.sender);
+        delivery.messages.iter().all(|(number, _)| Some(number) <= last)
+    }
+
+    /// Makes a head from a backup fit for a mesh that has none of its job records, archives or markers.
+    pub fn prepare_for_restore(&mut self) {
+        while let Some(archive) = self.extension.archives.first() {
+            self.forget_archive(archive.id);
+        }
+        self.extension.jobs.values_mut().for_each(|job| job.is_restored = true);
+        self.marker = None;
     }
 
     /// The next letters for an actor that go together, and the first of them.
@@ -184,6 +264,18 @@ impl Head {
             *forgotten = (*forgotten).max(if is_kept { 0 } else { record.version });
             is_kept
         });
+        self.age_archives(passed_ms);
+    }
+
+    /// Returns a number for a letter or a job. An actor that is restored from a backup must not use one again.
+    pub(crate) fn next_number(&mut self, now_ms: u64) -> u64 {
+        self.last_letter = (self.last_letter + 1).max(now_ms << 10);
+        self.last_letter
+    }
+
+    pub(crate) fn queue_letter(&mut self, letter: Letter, now_ms: u64) {
+        let number = self.next_number(now_ms);
+        self.outbox.push_back(QueuedLetter { number, letter });
     }
 
     pub(crate) fn note_failure(&mut self, what: &str, why: &str) {
@@ -192,7 +284,7 @@ impl Head {
 }
 
 impl CallerRecord {
-    fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.replies.iter().flatten().map(Bytes::len).sum()
     }
 }

@@ -8,14 +8,26 @@
 
 mod call;
 mod class;
+mod dead_letters;
 mod head;
+mod holds;
+mod job;
+mod ownership;
+mod reply_archive;
+mod schedule;
 mod shipped;
 mod turn;
 
 pub use call::{
-    AlarmChange, Batch, Call, CallerId, Delivery, Effects, Input, Letter, Outcome, Replies, SenderId, UnreadableLetter,
+    AlarmChange, Batch, Call, CallerId, Delivery, Effects, Input, Letter, Outcome, Replies, SenderId, State,
+    UnreadableLetter,
 };
 pub use class::{ActorClass, ActorCode, ActorProgram, Creation, check_name};
-pub use head::{Alarm, Head, Marker, QueuedLetter};
+pub use dead_letters::{DeadLetter, DeadLetterAction, DeadLetters, FailedMessage};
+pub use head::{Alarm, Extension, Head, Marker, QueuedLetter};
+pub use holds::{Activity, Hold, HoldChange, HoldKind, Holds};
+pub use job::{JobEnd, JobRequest, JobSpec, PendingJob};
+pub use reply_archive::{ArchiveIndex, ArchiveRef, ReplyArchive};
+pub use schedule::Schedule;
 pub use shipped::{CodeSource, ShippedCode, ShippedFiles};
-pub use turn::{Budget, FinishedTurn, Progress, RUN_SLICE, Turn, TurnRefusal};
+pub use turn::{Budget, FinishedTurn, Progress, RUN_REPLY_BYTES, RUN_SLICE, Turn, TurnRefusal};

@@ -1,37 +1,40 @@
 //! One change of an actor: the calls that have waited for it, and the head that follows.
 
+mod budget;
+mod finish;
 mod progress;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
-use shoal_types::{Caller, Error, ObjectName, Result};
+use shoal_types::{Caller, Error, KeyName, ObjectName};
 
-pub use self::progress::{Progress, RUN_SLICE};
-use crate::head::CallerRecord;
+pub use self::budget::Budget;
+use self::budget::REPLY_BYTES_MAX;
+pub use self::progress::{Progress, RUN_REPLY_BYTES, RUN_SLICE};
 use crate::{
-    ActorClass, Alarm, AlarmChange, Batch, Call, CallerId, Delivery, Head, Input, Outcome, QueuedLetter, Replies,
-    SenderId, UnreadableLetter,
+    ActorClass, Alarm, Batch, Call, CallerId, DeadLetter, DeadLetterAction, Delivery, FailedMessage, Head, Input,
+    JobEnd, QueuedLetter, Replies, SenderId, UnreadableLetter,
 };
 
-const STATE_BYTES_MAX: usize = 16 << 20;
-
-/// The replies of one turn, and those that a head keeps before further calls wait.
-const REPLY_BYTES_MAX: usize = 32 << 20;
+/// With so many callers in the head, further ones wait.
 const CALLERS_MAX: usize = 8_192;
 
 /// With so many letters in the outbox, the calls of clients wait. Letters do not, since two actors could block each
-/// other. A call that would pass the limits fails.
+/// other.
 const LETTERS_MANY: usize = 10_000;
-const LETTERS_MAX: usize = 100_000;
-const LETTER_BYTES_MAX: usize = 32 << 20;
 
 /// Collects what is to happen, and then gives the next head.
 #[derive(Debug)]
 pub struct Turn {
+    name: ObjectName,
     next: Head,
     now_ms: u64,
+    /// Whether the head may get an [extension](crate::Extension).
+    may_extend: bool,
+    /// The last batch numbers and replies of callers that are no longer in the head.
+    recalled: BTreeMap<CallerId, (u64, Replies)>,
     calls: Vec<Call>,
     /// The owner and the origin of each call.
     origins: Vec<(Caller, Origin)>,
@@ -51,6 +54,13 @@ enum Origin {
         previous: Option<u64>,
     },
     Alarm(Alarm),
+    /// The outcome of the job with this number.
+    Job(u64),
+    /// A dead letter that is retried.
+    Retry {
+        id: u64,
+        from: ObjectName,
+    },
 }
 
 #[derive(Debug, Clone)]
@@ -67,6 +77,8 @@ pub enum TurnRefusal {
     /// It holds too many letters, or too many replies. That may pass.
     OutboxFull,
     RepliesFull,
+    /// The turn has ended before it. The next one takes it.
+    Deferred,
 }
 
 #[derive(Debug)]
@@ -77,24 +89,37 @@ pub struct FinishedTurn {
     pub replies: Vec<Result<Replies, TurnRefusal>>,
     /// The senders whose letters were not all taken.
     pub unreadable: BTreeMap<SenderId, UnreadableLetter>,
+    /// The senders some of whose letters are left to the next turn.
+    pub deferred: BTreeSet<SenderId>,
     /// The time of an alarm that stays set, because its run has failed without any effect.
     pub failed_alarm_ms: Option<u64>,
 }
 
-/// What the calls of a turn may still add to a head.
-#[derive(Debug, Clone, Copy)]
-pub struct Budget {
-    reply_bytes: usize,
-    letters: usize,
-    letter_bytes: usize,
-}
-
 impl Turn {
-    pub fn new(head: &Head, now_ms: u64) -> Self {
+    pub fn new(name: &ObjectName, head: &Head, now_ms: u64) -> Self {
         let mut next = head.clone();
         next.version += 1;
         next.forget_callers(now_ms);
-        Self { next, now_ms, calls: Vec::new(), origins: Vec::new(), batches: Vec::new(), must_write: false }
+        Self {
+            name: name.clone(),
+            next,
+            now_ms,
+            may_extend: true,
+            recalled: BTreeMap::new(),
+            calls: Vec::new(),
+            origins: Vec::new(),
+            batches: Vec::new(),
+            must_write: false,
+        }
+    }
+
+    /// Keeps a head readable for release 0.5.0, if it still is.
+    pub fn keep_old_format(&mut self) {
+        self.may_extend = self.next.is_extended();
+    }
+
+    pub fn may_extend(&self) -> bool {
+        self.may_extend
     }
 
     pub fn calls(&self) -> &[Call] {
@@ -105,28 +130,41 @@ impl Turn {
         &self.next
     }
 
-    pub fn budget(&self) -> Budget {
-        let letter_bytes: usize = self.next.outbox.iter().map(|queued| queued.letter.bytes()).sum();
-        Budget {
-            reply_bytes: REPLY_BYTES_MAX,
-            letters: LETTERS_MAX.saturating_sub(self.next.outbox.len()),
-            letter_bytes: LETTER_BYTES_MAX.saturating_sub(letter_bytes),
-        }
-    }
-
-    pub fn construct(&mut self, arguments: Bytes) {
+    /// Runs the constructor of a new actor, or of one that takes the name of a removed actor.
+    pub fn construct(&mut self, arguments: Bytes, owner: &Caller) {
         self.must_write = true;
-        self.push(
-            format!("new-{:x}", self.next.id),
-            Input::Construct(arguments),
-            self.next.owner.clone(),
-            Origin::Client,
-        );
+        let id = match self.next.extension.removed_ms.take() {
+            Some(_) => format!("new-{:x}-{}", self.next.id, self.next.version),
+            None => format!("new-{:x}", self.next.id),
+        };
+        // A marker names the class, which may be another now.
+        (self.next.marker, self.next.failure) = (None, None);
+        self.push(id, Input::Construct(arguments), owner.clone(), Origin::Client);
     }
 
     pub fn replace_class(&mut self, class: ActorClass) {
         self.must_write |= self.next.class != class;
         self.next.class = class;
+    }
+
+    pub fn adopt(&mut self, from: &KeyName, heir: &Caller) {
+        self.must_write |= self.next.has_work_of(from, heir);
+        self.next.adopt(from, heir);
+    }
+
+    /// Supplies what an archive records of a caller, if that is its present batch or a later one.
+    pub fn recall(&mut self, caller: CallerId, number: u64, replies: Replies) {
+        self.recalled.insert(caller, (number, replies));
+    }
+
+    /// Treats the callers of an archive that no longer exists as forgotten.
+    pub fn forget_archive(&mut self, id: u64) {
+        self.next.forget_archive(id);
+    }
+
+    /// Whether the batch would be answered without being run.
+    pub fn is_repeat(&self, batch: &Batch) -> bool {
+        matches!(self.earlier_run(batch), Some(Ok(_) | Err(TurnRefusal::Forgotten)))
     }
 
     /// Takes a batch on, unless it was run before.
@@ -160,94 +198,87 @@ impl Turn {
         self.next.senders.remove(sender);
     }
 
-    /// Drops the letters for an actor up to a number, and records why it has refused those or the next one.
+    /// Drops the letters for an actor up to a number, and records why it has not taken those or the next one.
     pub fn delivered(&mut self, to: &ObjectName, last: u64, refusal: Option<&Error>) {
         let before = self.next.outbox.len();
         self.next.outbox.retain(|queued| queued.letter.to != *to || queued.number > last);
         self.must_write |= self.next.outbox.len() < before;
         if let Some(error) = refusal {
-            let earlier = self.next.failure.take();
-            self.next.note_failure(&format!("a call to '{to}'"), &error.to_string());
-            self.must_write |= self.next.failure != earlier;
+            self.note_failure(&format!("a call to '{to}'"), error);
         }
     }
 
-    /// Takes the alarm away. It rings, unless the key that has set it has ended in this way.
+    /// Moves the letters for an actor up to a number to the dead letters.
+    pub fn refused(&mut self, to: &ObjectName, last: u64, error: &Error) {
+        let is_refused = |queued: &&QueuedLetter| queued.letter.to == *to && queued.number <= last;
+        for QueuedLetter { letter, .. } in self.next.outbox.iter().filter(is_refused).cloned().collect::<Vec<_>>() {
+            let message = FailedMessage::Refused(letter);
+            self.add_dead_letter((self.name.clone(), to.clone()), error.to_string(), Some(false), message);
+        }
+        self.delivered(to, last, Some(error));
+    }
+
+    /// Takes the alarm away or sets its next time. It rings, unless the key that has set it has ended in this way.
     pub fn ring(&mut self, ending: Option<&str>) {
         let Some(alarm) = self.next.alarm.take() else { return };
         self.must_write = true;
-        match ending {
-            Some(ending) => self.next.note_failure("its alarm has ended", ending),
-            None => {
-                let id = format!("alarm-{:x}-{}", self.next.id, alarm.at_ms);
-                self.push(id, Input::Alarm, alarm.owner.clone(), Origin::Alarm(alarm));
-            }
+        if let Some(ending) = ending {
+            self.next.note_failure("its alarm has ended", ending);
+            self.next.extension.suspended_alarm = self.may_extend.then_some(alarm);
+            return;
         }
+        match self.next.extension.schedule.as_ref().map(|schedule| schedule.next_ms(alarm.at_ms, self.now_ms)) {
+            Some(Ok(at_ms)) => self.next.alarm = Some(Alarm { at_ms, owner: alarm.owner.clone() }),
+            Some(Err(error)) => {
+                self.next.extension.schedule = None;
+                self.note_failure("its schedule has ended", &error);
+            }
+            None => {}
+        }
+        let id = format!("alarm-{:x}-{}", self.next.id, alarm.at_ms);
+        self.push(id, Input::Alarm { at_ms: alarm.at_ms }, alarm.owner.clone(), Origin::Alarm(alarm));
     }
 
-    /// Takes the state after all calls, and an outcome for each.
-    pub fn finish(mut self, state: Bytes, outcomes: Vec<Outcome>) -> FinishedTurn {
-        let (mut is_changed, mut replies) = (self.must_write || state != self.next.state, Replies::new());
-        self.next.state = state;
-        let mut unreadable = BTreeMap::new();
-        let mut failed_alarm_ms = None;
-        for (outcome, (owner, origin)) in outcomes.into_iter().zip(self.origins) {
-            let Outcome { reply, failure, effects, is_unreadable } = outcome;
-            let has_run = reply.is_ok();
-            replies.push(reply);
-            match origin {
-                Origin::Client => {}
-                Origin::Letter { sender, number, previous } if is_unreadable => {
-                    unreadable.entry(sender).or_insert_with_key(|sender| {
-                        self.next.rewind_sender(sender, previous);
-                        UnreadableLetter { number, reason: failure.unwrap_or_default() }
-                    });
-                    continue;
-                }
-                Origin::Letter { sender, .. } => {
-                    is_changed = true;
-                    if let Some(why) = failure {
-                        self.next.note_failure(&format!("a call from '{}'", sender.0), &why);
-                    }
-                }
-                Origin::Alarm(alarm) => {
-                    if let Some(why) = failure {
-                        self.next.note_failure("its alarm", &why);
-                    }
-                    if !has_run {
-                        failed_alarm_ms = Some(alarm.at_ms);
-                        self.next.alarm = Some(alarm);
-                    }
+    /// Takes the end of an attempt, unless an earlier turn has done so.
+    pub fn end_job(&mut self, number: u64, attempt: u32, end: &JobEnd) {
+        let is_removed = self.next.is_removed();
+        let Some(job) = self.next.extension.jobs.get_mut(&number).filter(|job| job.attempt == attempt) else { return };
+        match end {
+            JobEnd::Postponed(error) => return self.note_failure("a job is waiting", error),
+            JobEnd::Retry => job.attempt += 1,
+            JobEnd::Outcome(_) if is_removed => drop(self.next.extension.jobs.remove(&number)),
+            JobEnd::Outcome(result) => {
+                let input = Input::JobOutcome { tag: job.request.tag.clone(), result: result.clone() };
+                let owner = job.owner.clone();
+                self.push(format!("job-{:x}-{number}", self.next.id), input, owner, Origin::Job(number));
+                if let Err(error) = result {
+                    self.note_failure("a job", error);
                 }
             }
-            is_changed |= !effects.letters.is_empty();
-            for letter in effects.letters {
-                // An actor that is restored from a backup must not use a number again.
-                self.next.last_letter = (self.next.last_letter + 1).max(self.now_ms << 10);
-                self.next.outbox.push_back(QueuedLetter { number: self.next.last_letter, letter });
-            }
-            match effects.alarm {
-                AlarmChange::Keep => {}
-                AlarmChange::Cancel => is_changed |= self.next.alarm.take().is_some(),
-                AlarmChange::Set { at_ms } => {
-                    (self.next.alarm, is_changed) = (Some(Alarm { at_ms, owner: owner.clone() }), true);
-                }
-            }
-            self.next.owner = owner;
         }
-        let mut reply = |source: BatchSource| match source {
-            BatchSource::Known(known) => known,
-            BatchSource::Run { caller, number, calls } => {
-                let (replies, version) = (replies.get(calls).unwrap_or_default().to_vec(), self.next.version);
-                if self.next.callers.get(&caller).is_none_or(|record| record.number < number) {
-                    let record = CallerRecord { number, replies: replies.clone(), version, age_ms: 0 };
-                    self.next.callers.insert(caller, record);
+        self.must_write = true;
+    }
+
+    /// Retries or drops dead letters. One that fails again gets a new id, so a repeated request changes nothing.
+    pub fn resolve_dead_letters(&mut self, ids: &[u64], action: DeadLetterAction, owner: &Caller) {
+        for &id in ids {
+            let is_taken = |(_, origin): &(Caller, Origin)| matches!(origin, Origin::Retry { id: it, .. } if *it == id);
+            let found = self.next.extension.dead_letters.find(id).filter(|_| !self.origins.iter().any(is_taken));
+            let Some(DeadLetter { from, message, .. }) = found.cloned() else { continue };
+            match (action, message) {
+                (DeadLetterAction::Retry, None) => continue,
+                (DeadLetterAction::Retry, Some(FailedMessage::Received { call_id, input })) => {
+                    self.push(call_id, input, owner.clone(), Origin::Retry { id, from });
                 }
-                replies
+                (DeadLetterAction::Retry, Some(FailedMessage::Refused(letter))) => {
+                    self.next.extension.dead_letters.remove(id);
+                    self.next.queue_letter(letter, self.now_ms);
+                    self.next.owner = owner.clone();
+                }
+                (DeadLetterAction::Drop, _) => drop(self.next.extension.dead_letters.remove(id)),
             }
-        };
-        let replies = self.batches.into_iter().map(|source| source.map(&mut reply)).collect();
-        FinishedTurn { next: is_changed.then_some(self.next), replies, unreadable, failed_alarm_ms }
+            self.must_write = true;
+        }
     }
 
     /// What a batch gets without being run; `None` if it is to run.
@@ -261,7 +292,11 @@ impl Turn {
         });
         let record = self.next.callers.get(&batch.caller);
         let stored = || record.map(|record| (record.number, BatchSource::Known(record.replies.clone())));
-        match in_turn.or_else(stored) {
+        let recalled = || {
+            let (number, replies) = self.recalled.get(&batch.caller).filter(|(number, _)| *number >= batch.number)?;
+            Some((*number, BatchSource::Known(replies.clone())))
+        };
+        match in_turn.or_else(stored).or_else(recalled) {
             Some((number, source)) if number == batch.number => Some(Ok(source)),
             Some((number, _)) if number > batch.number => Some(Err(TurnRefusal::Forgotten)),
             None if batch.since < self.next.forgotten => Some(Err(TurnRefusal::Forgotten)),
@@ -274,36 +309,30 @@ impl Turn {
     }
 
     fn push(&mut self, id: String, input: Input, owner: Caller, origin: Origin) {
-        self.calls.push(Call { id, input });
+        let is_unattended = !matches!(origin, Origin::Client | Origin::Alarm(_));
+        self.calls.push(Call { id, input, is_unattended });
         self.origins.push((owner, origin));
     }
-}
 
-impl Budget {
-    /// Returns what is left after calls of the actor `name`, or why they must not count.
-    pub fn after(self, name: &ObjectName, state: &[u8], outcomes: &[Outcome]) -> Result<Self> {
-        let refuse =
-            |what: String, hint: &str| Error::invalid(format!("{what}, so the call has changed nothing"), hint);
-        if state.len() > STATE_BYTES_MAX {
-            let what = format!("the state of '{name}' would have {} bytes, and may have 16 MiB", state.len());
-            return Err(refuse(what, "divide it among more actors, or keep it in a table"));
+    fn note_failure(&mut self, what: &str, error: &Error) {
+        let earlier = self.next.failure.take();
+        self.next.note_failure(what, &error.to_string());
+        self.must_write |= self.next.failure != earlier;
+    }
+
+    fn add_dead_letter(
+        &mut self,
+        (from, to): (ObjectName, ObjectName),
+        reason: String,
+        has_changed_state: Option<bool>,
+        message: FailedMessage,
+    ) {
+        if self.may_extend {
+            let id = self.next.next_number(self.now_ms);
+            let (failed_ms, message) = (self.now_ms, Some(message));
+            let letter = DeadLetter { id, failed_ms, from, to, reason, has_changed_state, message };
+            self.next.extension.dead_letters.push(letter);
         }
-        let letters = || outcomes.iter().flat_map(|outcome| &outcome.effects.letters);
-        if let Some(far) = letters().find(|letter| letter.to.bucket() != name.bucket()) {
-            let what = format!("'{name}' calls '{}', which is in another bucket", far.to);
-            return Err(refuse(what, "give actors that call each other one bucket"));
-        }
-        let reply_bytes = outcomes.iter().flat_map(|outcome| &outcome.reply).map(Bytes::len).sum();
-        let too_long = || refuse("the results of the waiting calls pass 32 MiB".into(), "return less at a time");
-        let too_many = || {
-            let what = format!("the calls that '{name}' has yet to send would pass {LETTERS_MAX}, or 32 MiB");
-            refuse(what, "send fewer at a time, as from an alarm")
-        };
-        Ok(Self {
-            reply_bytes: self.reply_bytes.checked_sub(reply_bytes).ok_or_else(too_long)?,
-            letters: self.letters.checked_sub(letters().count()).ok_or_else(too_many)?,
-            letter_bytes: self.letter_bytes.checked_sub(letters().map(|it| it.bytes()).sum()).ok_or_else(too_many)?,
-        })
     }
 }
 

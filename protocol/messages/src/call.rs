@@ -15,7 +15,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Fitness, InputPin, JobId, JobOptions, OutputId, PeerId, Response, Result, wire};
+use shoal_types::{Caller, Error, Fitness, InputPin, JobId, JobOptions, OutputId, PeerId, Response, Result, wire};
 
 use crate::{AdminReply, AdminRequest, Capabilities, HostPlatform, PromiseHistory, PromiseMark, Shipment};
 
@@ -53,6 +53,8 @@ pub enum Call {
     Disk { failure: Option<String> },
     /// Has a peer with the engine start the statement that stores the rows of a query for the Rust job `owner`.
     QuerySource { owner: JobId, sql: String, options: JobOptions },
+    /// Has a peer with the engine start the SQL of an actor. `source` is the text for the front end.
+    ActorJob { caller: Caller, front_end: String, source: String, title: String, options: JobOptions },
     /// Asks for the receiver's operating system, processor and C library.
     Platform,
     /// Asks whether the receiver can run shipped code. It fetches and starts the executable to find out.

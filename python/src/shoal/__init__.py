@@ -29,10 +29,11 @@ from ._connect import connect
 from ._error import Error
 from ._folder import Folder
 from ._job import JobHandle
-from ._listing import Job, Listing, Member, Object, Status, StoredActor
+from ._listing import DeadLetter, Job, Listing, Member, Object, Status, StoredActor
 from ._mesh import Mesh
 from ._named_actors.context import ActorContext, this_actor
 from ._named_actors.handle import NamedActor
+from ._named_actors.outcome import JobOutcome
 from ._params import Params
 from ._streams import Appended, Stream, Tail
 from ._waiting import as_completed
@@ -43,10 +44,12 @@ __all__ = [
     "ActorDied",
     "Answer",
     "Appended",
+    "DeadLetter",
     "Error",
     "Folder",
     "Job",
     "JobHandle",
+    "JobOutcome",
     "Listing",
     "Member",
     "Mesh",
@@ -66,7 +69,7 @@ __all__ = [
 # Tracebacks and help name them as programs do.
 for _public in (Answer, Appended, Error, Folder, Job, JobHandle, Listing, Member, Mesh, Object, Status, Stream, Tail):
     _public.__module__ = __name__
-for _of_calls in (Actor, ActorContext, ActorDied, NamedActor, StoredActor, Submitter):
+for _of_calls in (Actor, ActorContext, ActorDied, DeadLetter, JobOutcome, NamedActor, StoredActor, Submitter):
     _of_calls.__module__ = __name__
 
 #: The connection of :func:`sql`.

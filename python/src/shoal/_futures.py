@@ -147,7 +147,7 @@ class Call(InterruptibleFuture):
             _run_in_turn([functools.partial(follower, outcome) for follower in followers])
 
 
-class Scattered(Future[Any]):
+class Scattered(InterruptibleFuture):
     """A value that is packed once, for many calls. It is done from the start."""
 
     _why_not_returned = "a scattered value ends with the call that has scattered it; return the value itself"

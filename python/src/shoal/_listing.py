@@ -113,6 +113,12 @@ class StoredActor(_Listed):
     failure: str | None
     #: The receivers of its oldest unsent calls, at most ten.
     unsent_to: tuple[str, ...] = ()
+    #: The interval or the cron expression of a repeating alarm.
+    schedule: str | None = None
+    #: The number of jobs whose outcome it has not received yet.
+    jobs: int = 0
+    dead_letters: int = 0
+    is_paused: bool = False
 
     _names = ("name", "class", "bytes", "changed", "failure")
     _right_aligned = (False, False, True, False, False)
@@ -120,6 +126,28 @@ class StoredActor(_Listed):
     def _cells(self) -> list[str]:
         changed, failure = f"{self.changed.astimezone():%Y-%m-%d %H:%M:%S}", " ".join((self.failure or "").split())
         return [self.name, self.class_name, f"{self.state_bytes:,}", changed, failure[:60]]
+
+
+@dataclass(frozen=True)
+class DeadLetter(_Listed):
+    """A call between named actors, or the outcome of a job, that has failed."""
+
+    id: int
+    failed: datetime
+    sender: str
+    receiver: str
+    reason: str
+    #: Whether the failed call has changed the receiver or sent anything; ``None`` if it may have.
+    state_changed: bool | None
+    #: False if the call was too large to keep.
+    can_retry: bool
+
+    _names = ("id", "sender", "receiver", "state changed", "reason")
+    _right_aligned = (True, False, False, False, False)
+
+    def _cells(self) -> list[str]:
+        changed = {True: "yes", False: "no", None: "maybe"}[self.state_changed]
+        return [str(self.id), self.sender, self.receiver, changed, " ".join(self.reason.split())[:60]]
 
 
 @dataclass(frozen=True)
@@ -149,9 +177,23 @@ def job_of(view: dict[str, Any]) -> Job:
 def stored_actor_of(view: Mapping[str, Any]) -> StoredActor:
     changed, alarm = _time(view["changed_ms"]), None if view["alarm_ms"] is None else _time(view["alarm_ms"])
     unsent_to = tuple(view.get("unsent_to", ()))
+    newer = {key: view[key] for key in ("schedule", "jobs", "dead_letters", "is_paused") if key in view}
     return StoredActor(
-        view["name"], view["class"], view["state_bytes"], changed, alarm, view["unsent"], view["failure"], unsent_to
+        view["name"],
+        view["class"],
+        view["state_bytes"],
+        changed,
+        alarm,
+        view["unsent"],
+        view["failure"],
+        unsent_to,
+        **newer,
     )
+
+
+def dead_letter_of(view: Mapping[str, Any]) -> DeadLetter:
+    fields = {key: view[key] for key in ("id", "sender", "receiver", "reason", "state_changed", "can_retry")}
+    return DeadLetter(failed=_time(view["failed_ms"]), **fields)
 
 
 def status_of(view: dict[str, Any]) -> Status:

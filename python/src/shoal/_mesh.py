@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import http.client
+import json
 import os
 import tempfile
 import threading
 import time
 import uuid
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
@@ -20,7 +21,19 @@ from ._error import Error
 from ._files import existing_file, temporary_name, write_arrow, writer_of
 from ._frames import to_arrow
 from ._http import Gateway, object_path, plain_path
-from ._listing import Job, Listing, Object, Status, StoredActor, job_of, object_of, status_of, stored_actor_of
+from ._listing import (
+    DeadLetter,
+    Job,
+    Listing,
+    Object,
+    Status,
+    StoredActor,
+    dead_letter_of,
+    job_of,
+    object_of,
+    status_of,
+    stored_actor_of,
+)
 from ._login import Login
 from ._named_actors.handle import NamedActor
 from ._packages import Packages
@@ -180,6 +193,24 @@ class Mesh(Session):
         while discarded := self._json("DELETE", f"unreadable-calls/{quote(sender)}", {"to": receiver})["discarded"]:
             total += discarded
         return total
+
+    def dead_letters(self, name: str) -> Listing[DeadLetter]:
+        """The calls from other actors, and the outcomes of jobs, on which a named actor has failed; oldest first."""
+        return Listing(map(dead_letter_of, self._json("GET", f"dead-letters/{quote(name)}")["letters"]))
+
+    def retry_dead_letters(self, name: str, letters: Iterable[DeadLetter] | None = None) -> int:
+        """Delivers these dead letters of an actor again, or all that it has kept. Returns their number."""
+        kept = (its for its in self.dead_letters(name) if its.can_retry) if letters is None else letters
+        return self._resolve_dead_letters(name, "retry", kept)
+
+    def drop_dead_letters(self, name: str, letters: Iterable[DeadLetter] | None = None) -> int:
+        """Deletes these dead letters of an actor, or all. Returns their number."""
+        return self._resolve_dead_letters(name, "drop", self.dead_letters(name) if letters is None else letters)
+
+    def _resolve_dead_letters(self, name: str, action: str, letters: Iterable[DeadLetter]) -> int:
+        body = json.dumps({"action": action, "ids": [its.id for its in letters]}).encode()
+        answer = self._with_failover(lambda peer: peer.post(f"dead-letters/{quote(name)}", body))
+        return int(json.loads(answer)["found"])
 
     def named_actors(self, prefix: str = "") -> Listing[StoredActor]:
         """The named actors whose names begin so, awake or asleep."""

@@ -9,7 +9,7 @@ import socket
 import sys
 import threading
 import time
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any, TypeVar
@@ -22,7 +22,7 @@ _Result = TypeVar("_Result")
 
 
 class InterruptibleFuture(Future[Any]):
-    """A future whose waits end on Ctrl-C."""
+    """A future whose waits end on Ctrl-C, and which can be awaited."""
 
     def result(self, timeout: float | None = None) -> Any:
         self._wait_in_steps(timeout)
@@ -35,6 +35,12 @@ class InterruptibleFuture(Future[Any]):
     def exception(self, timeout: float | None = None) -> BaseException | None:
         self._wait_in_steps(timeout)
         return super().exception(0)
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        """Waits without blocking the event loop. Cancelling the waiting task cancels the future."""
+        import asyncio
+
+        return asyncio.wrap_future(self).__await__()
 
     def _wait_in_steps(self, timeout: float | None) -> None:
         deadline = time.monotonic() + (float("inf") if timeout is None else timeout)

@@ -1,10 +1,11 @@
 //! The actors of users.
 
 use reqwest::Method;
-use shoal_runtime::{ActorList, NamedActorPage};
+use shoal_actor::{DeadLetterAction, HoldChange};
+use shoal_runtime::{ActorList, DeadLetterList, HoldReport, NamedActorPage};
 
 use super::{ANSWER_TIME_MAX, Client, Result};
-use crate::routes::DiscardView;
+use crate::routes::{DeadLetterRequest, DiscardView, FoundView};
 
 impl Client {
     /// Lists the actors of this client's key. An admin sees everybody's.
@@ -38,6 +39,27 @@ impl Client {
             }
             total += discarded;
         }
+    }
+
+    /// Lists the dead letters of a named actor.
+    pub async fn dead_letters(&self, name: &str) -> Result<DeadLetterList> {
+        self.fetch(Method::GET, self.object_url("dead-letters", &shoal_actor::check_name(name)?)).await
+    }
+
+    /// Retries or drops dead letters, and returns the number that the actor had.
+    #[doc(hidden)]
+    pub async fn resolve_dead_letters(&self, name: &str, ids: Vec<u64>, action: DeadLetterAction) -> Result<u64> {
+        let request = self.request(Method::POST, self.object_url("dead-letters", &shoal_actor::check_name(name)?));
+        let FoundView { found } =
+            self.parse(self.send(request.json(&DeadLetterRequest { action, ids })).await?).await?;
+        Ok(found)
+    }
+
+    /// Places, renews or releases a hold on the background work of actors.
+    #[doc(hidden)]
+    pub async fn change_actor_holds(&self, change: &HoldChange) -> Result<HoldReport> {
+        let request = self.request(Method::POST, self.url(&["actor-holds"])).json(change);
+        self.parse(self.send(request.timeout(ANSWER_TIME_MAX)).await?).await
     }
 
     /// Ends an actor at once.

@@ -40,13 +40,18 @@ impl Client {
         &self,
         record: &BackupRecord,
         chunks: BoxStream<'static, shoal_types::Result<Bytes>>,
+        is_without_keys: bool,
     ) -> Result<()> {
+        let mut url = self.url(&["backup"]);
+        if is_without_keys {
+            url.query_pairs_mut().append_pair("without_keys", "true");
+        }
         let sent = Arc::new(AtomicU64::new(0));
         let counted = sent.clone();
         let body = stream::iter([record.head()]).chain(chunks).inspect_ok(move |piece| {
             counted.fetch_add(piece.len() as u64, Ordering::Relaxed);
         });
-        let request = self.request(Method::POST, self.url(&["backup"])).body(Body::wrap_stream(body));
+        let request = self.request(Method::POST, url).body(Body::wrap_stream(body));
         self.send_while(request, &|| sent.load(Ordering::Relaxed)).await.map(drop)
     }
 }

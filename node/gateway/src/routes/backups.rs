@@ -8,7 +8,7 @@ use shoal_types::{RegisterKind, RegisterPlace, RegisterSpan, wire};
 
 use super::objects::with_body;
 use crate::caller::AsCaller;
-use crate::query::{NoParameters, QueryString, RouteParameters};
+use crate::query::{QueryString, RouteParameters};
 use crate::reply::ErrorReply;
 
 /// The query of a page.
@@ -29,6 +29,17 @@ impl RouteParameters for PageQuery {
         &["kind=Object|Version|Bucket", "prefix=TEXT", "after=NAME", "after_version=N", "secrets=true"];
 }
 
+#[derive(Debug, Deserialize)]
+pub(crate) struct RestoreQuery {
+    /// Whether the keys of the backup's mesh are not restored.
+    #[serde(default)]
+    without_keys: bool,
+}
+
+impl RouteParameters for RestoreQuery {
+    const USAGE: &'static [&'static str] = &["without_keys=true"];
+}
+
 /// `GET /v1/backup`: a page of records.
 pub(crate) async fn page(
     QueryString(query): QueryString<PageQuery>,
@@ -42,12 +53,11 @@ pub(crate) async fn page(
 /// `POST /v1/backup`: 204 once a record and its chunks are durable.
 pub(crate) async fn restore(
     AsCaller(peer): AsCaller,
-    query: Result<QueryString<NoParameters>, ErrorReply>,
+    query: Result<QueryString<RestoreQuery>, ErrorReply>,
     body: Body,
 ) -> Result<StatusCode, ErrorReply> {
     with_body(body, |body| async move {
-        query?;
-        peer.restore_record(body).await?;
+        peer.restore_record_with(body, query?.0.without_keys).await?;
         Ok(StatusCode::NO_CONTENT)
     })
     .await

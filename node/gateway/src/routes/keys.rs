@@ -79,7 +79,7 @@ pub(crate) async fn remove(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// `POST /v1/keys/NAME/adopt`: gives this key the streams of another.
+/// `POST /v1/keys/NAME/adopt`: gives this key the streams and actors of another.
 pub(crate) async fn adopt(
     _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
@@ -89,6 +89,8 @@ pub(crate) async fn adopt(
     let AdoptionRequest { from } = serde_json::from_slice(&body).map_err(|error| {
         Error::invalid(format!("the body names no key: {error}"), r#"send {"from": "ada"} as JSON"#)
     })?;
-    let adopted = peer.adopt_streams(&name.parse()?, &from).await?;
-    Ok(Json(AdoptionView { streams: adopted.iter().map(ToString::to_string).collect() }))
+    let adopted = peer.adopt_work(&name.parse()?, &from).await?;
+    let [streams, actors] =
+        [adopted.streams, adopted.actors].map(|names| names.iter().map(ToString::to_string).collect());
+    Ok(Json(AdoptionView { streams, actors }))
 }

@@ -1,4 +1,4 @@
-//! `/v1/named-actors` and `/v1/actor-code`. A call and its answer are JSON with values behind it.
+//! The routes of named actors. A call and its answer are JSON with values behind it.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +8,9 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_actor::{ActorClass, ActorCode, ActorProgram, Batch, Creation, check_name};
+use shoal_actor::{ActorClass, ActorCode, ActorProgram, Batch, Creation, DeadLetterAction, HoldChange, check_name};
 use shoal_messages::{decode_parts, encode_parts};
-use shoal_runtime::{ActorAnswer, ActorRequest, ActorWork, NamedActorPage, Peer};
+use shoal_runtime::{ActorAnswer, ActorRequest, ActorWork, DeadLetterList, HoldReport, NamedActorPage, Peer};
 use shoal_types::{Error, ProgramLimits, ProgramNeeds, Result};
 
 use crate::caller::AsCaller;
@@ -60,6 +60,20 @@ struct ProgramView {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct DiscardView {
     pub(crate) discarded: u64,
+}
+
+/// The body of `POST /v1/dead-letters/NAME`.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct DeadLetterRequest {
+    pub(crate) action: DeadLetterAction,
+    pub(crate) ids: Vec<u64>,
+}
+
+/// Its answer.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FoundView {
+    pub(crate) found: u64,
 }
 
 /// The values are the replies; that of a failed call is empty.
@@ -155,6 +169,37 @@ pub(crate) async fn discard(
     Path(name): Path<String>,
 ) -> Result<Json<DiscardView>, ErrorReply> {
     Ok(Json(DiscardView { discarded: peer.discard_unreadable_calls(&name, &asked.to).await? }))
+}
+
+pub(crate) async fn dead_letters(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    Path(name): Path<String>,
+) -> Result<Json<DeadLetterList>, ErrorReply> {
+    Ok(Json(peer.dead_letters(&name).await?))
+}
+
+pub(crate) async fn resolve_dead_letters(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    Path(name): Path<String>,
+    body: Bytes,
+) -> Result<Json<FoundView>, ErrorReply> {
+    let DeadLetterRequest { action, ids } = serde_json::from_slice(&body).map_err(|error| {
+        Error::invalid(format!("the body names no dead letters: {error}"), r#"send {"action": "retry", "ids": [7]}"#)
+    })?;
+    Ok(Json(FoundView { found: peer.resolve_dead_letters(&name, ids, action).await? }))
+}
+
+pub(crate) async fn change_holds(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+    body: Bytes,
+) -> Result<Json<HoldReport>, ErrorReply> {
+    peer.caller().check_admin("pause or resume actors")?;
+    let change: HoldChange = serde_json::from_slice(&body)
+        .map_err(|error| Error::invalid(format!("the body is no hold: {error}"), "use: shoal actor pause"))?;
+    Ok(Json(peer.change_actor_holds(change).await?))
 }
 
 /// A key without the rights makes the peer hold no body.

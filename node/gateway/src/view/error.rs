@@ -65,31 +65,7 @@ impl From<&Error> for ErrorView {
 
 /// The name of an error's variant, in snake case.
 pub fn kind(error: &Error) -> &'static str {
-    match error {
-        _ if error.is_unknown_outcome() => "unknown_outcome",
-        Error::Invalid { .. } => "invalid",
-        Error::NotFound { .. } => "not_found",
-        Error::Unauthenticated { .. } => "unauthenticated",
-        Error::Forbidden { .. } => "forbidden",
-        Error::Conflict { .. } => "conflict",
-        Error::BadData { .. } | Error::WrongGuess { .. } => "bad_data",
-        Error::OutOfMemory { .. } => "out_of_memory",
-        Error::Cancelled => "cancelled",
-        Error::Unreachable { .. } => "unreachable",
-        Error::NoQuorum { .. } => "no_quorum",
-        Error::Timeout { .. } => "timeout",
-        Error::Busy { .. } => "busy",
-        Error::StaleLayout { .. } => "stale_layout",
-        Error::ChunkLost { .. } => "chunk_lost",
-        Error::OutputLost { .. } => "output_lost",
-        Error::DiskFull { .. } => "disk_full",
-        Error::DiskFailed { .. } => "disk_failed",
-        Error::NotReady { .. } => "not_ready",
-        Error::BadFrame { .. } => "bad_frame",
-        Error::Exhausted { .. } => "exhausted",
-        Error::Bug { .. } => "bug",
-        Error::OtherReplicas { .. } => "other_replicas",
-    }
+    shoal_runtime::error_kind(error)
 }
 
 #[cfg(test)]

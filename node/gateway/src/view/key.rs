@@ -41,6 +41,9 @@ pub struct NewKeyView {
 pub struct AdoptionView {
     /// The names of the materialized views, sinks and sources.
     pub streams: Vec<String>,
+    /// The names of the actors with an alarm, unsent messages or jobs.
+    #[serde(default)]
+    pub actors: Vec<String>,
 }
 
 impl From<&Key> for KeyView {

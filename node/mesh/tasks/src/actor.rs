@@ -1,17 +1,19 @@
 //! A user's Rust types as named, durable actors.
 
 mod client;
+mod jobs;
 mod runner;
 mod shipping;
-mod state_shape;
+mod state_layout;
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use shoal_actor::{ActorClass, ActorCode, AlarmChange, Effects, Letter, check_name};
+use shoal_actor::{ActorClass, ActorCode, AlarmChange, Effects, Letter, Schedule, check_name};
 use shoal_types::{Error, ObjectName, Result};
 
 pub use self::client::{ActorClient, ActorRoute, NamedActor};
+pub use self::jobs::JobOutcome;
 pub(crate) use self::runner::{ActorBody, ActorTypes};
 use crate::Value;
 use crate::encoding::{decode, encode};
@@ -36,6 +38,9 @@ pub trait Actor: Value + Default {
     /// Is called once the time of [`ActorContext::set_alarm`] has come. After a panic or a timeout it is called again.
     fn alarm(&mut self, _context: &mut ActorContext) {}
 
+    /// Is called exactly once for each job that the actor has started, as with [`ActorContext::start_task`].
+    fn job_ended(&mut self, _outcome: JobOutcome, _context: &mut ActorContext) {}
+
     /// Makes this version of a state that an earlier one has stored.
     fn upgrade(stored: StoredState<'_>) -> Result<Self> {
         let what = format!("'{}' cannot read the state of its version {}", Self::CLASS, stored.version);
@@ -56,8 +61,9 @@ pub struct ActorContext {
     name: ObjectName,
     call_id: String,
     now_ms: u64,
+    alarm_ms: Option<u64>,
     effects: Effects,
-    /// The first message that could not be sent. It fails the call.
+    /// The first message or job that could not be encoded. It fails the call.
     failure: Option<Error>,
 }
 
@@ -100,8 +106,30 @@ impl ActorContext {
         self.effects.alarm = AlarmChange::Set { at_ms: self.now_ms.saturating_add(after_ms) };
     }
 
+    /// Has [`Actor::alarm`] called at this interval, of at least 100 ms. It replaces an earlier alarm.
+    pub fn repeat_alarm(&mut self, every: Duration) {
+        let ms = u64::try_from(every.as_millis()).unwrap_or(u64::MAX);
+        self.effects.alarm = AlarmChange::Repeat(Schedule::Interval { ms });
+    }
+
+    /// Has [`Actor::alarm`] called at the times of a cron expression in a time zone, such as `"30 2 * * *"` in
+    /// `"Europe/Oslo"`. It replaces an earlier alarm. An invalid expression fails the call.
+    pub fn repeat_alarm_cron(&mut self, expression: &str, time_zone: &str) {
+        self.effects.alarm = AlarmChange::Repeat(Schedule::Cron { pattern: expression.into(), zone: time_zone.into() });
+    }
+
+    /// Within [`Actor::alarm`], the time for which the alarm was set, in milliseconds since 1970.
+    pub fn alarm_ms(&self) -> Option<u64> {
+        self.alarm_ms
+    }
+
     pub fn cancel_alarm(&mut self) {
         self.effects.alarm = AlarmChange::Cancel;
+    }
+
+    /// Removes the actor when this call ends. Its messages and jobs still leave, and a later call creates a new actor.
+    pub fn remove(&mut self) {
+        self.effects.removes_actor = true;
     }
 }
 

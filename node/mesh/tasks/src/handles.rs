@@ -28,7 +28,6 @@ pub(crate) use self::chunk_access::ChunkAccess;
 pub use self::dataset::Cached;
 pub(crate) use self::dataset::even_shares;
 pub(crate) use self::lease::Lease;
-pub(crate) use self::measure::shape_of;
 pub use self::store::HandleStore;
 
 /// A [`Broadcast`], a [`BroadcastObject`] or a [`Cached`].

@@ -37,7 +37,7 @@ mod submission;
 mod task;
 pub mod worker;
 
-pub use actor::{Actor, ActorClient, ActorContext, ActorRoute, NamedActor, StoredState};
+pub use actor::{Actor, ActorClient, ActorContext, ActorRoute, JobOutcome, NamedActor, StoredState};
 pub use blocking::wait_for;
 pub use cancellation::{is_cancelled, task_depth};
 pub use chunk::Chunk;

@@ -19,6 +19,7 @@ pub mod salvage;
 pub(crate) mod scan_here;
 pub mod streams;
 mod survey;
+pub mod system_record;
 pub(crate) mod tombstone_gc;
 pub mod version_id;
 pub(crate) mod versioned_write;

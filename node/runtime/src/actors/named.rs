@@ -7,14 +7,21 @@
 //! ```
 
 mod activation;
+mod adoption;
 mod backoff;
 mod code_collection;
 mod code_records;
+mod commit;
+mod dead_letters;
 mod discarding;
+mod holds;
+mod jobs;
 mod listing;
 mod outbox;
 mod program;
 mod records;
+mod removal;
+mod reply_archives;
 mod routing;
 mod running;
 mod shipped;
@@ -27,11 +34,11 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::channel::mpsc::UnboundedSender;
 use serde::{Deserialize, Serialize};
 use shoal_actor::{
-    ActorClass, Batch, Call, Creation, Delivery, Outcome, Replies, ShippedCode, ShippedFiles, UnreadableLetter,
+    ActorClass, Batch, Call, Creation, DeadLetterAction, Delivery, Head, Outcome, Replies, ShippedCode, ShippedFiles,
+    State, Turn, UnreadableLetter,
 };
 use shoal_cluster::common::node::Node;
 use shoal_messages::Capability;
@@ -39,9 +46,11 @@ use shoal_objects::gc::Gc;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
 use shoal_ports::BoxFuture;
-use shoal_types::{Caller, Error, Manifest, ObjectName, PeerId, Result};
+use shoal_types::{Caller, Error, KeyName, Manifest, ObjectName, PeerId, Result};
 use tokio::sync::Semaphore;
 
+pub use self::dead_letters::{DeadLetterList, DeadLetterSummary};
+pub use self::holds::HoldReport;
 pub use self::listing::{NamedActorPage, NamedActorSummary};
 pub use self::shipped::ShippedActorRunner;
 use crate::jobs::Jobs;
@@ -66,14 +75,14 @@ pub struct TurnInput {
     pub name: ObjectName,
     pub class: ActorClass,
     /// `None` before the constructor.
-    pub state: Option<Bytes>,
+    pub state: Option<State>,
     pub now_ms: u64,
     pub calls: Vec<Call>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct TurnOutput {
-    pub state: Bytes,
+    pub state: State,
     pub outcomes: Vec<Outcome>,
 }
 
@@ -99,6 +108,15 @@ pub enum ActorWork {
     DropLetters {
         to: ObjectName,
         last: u64,
+    },
+    /// The actor retries or drops these dead letters.
+    DeadLetters {
+        ids: Vec<u64>,
+        action: DeadLetterAction,
+    },
+    /// The actor's work passes from the keys called `from` to the caller.
+    Adopt {
+        from: KeyName,
     },
 }
 
@@ -141,6 +159,7 @@ pub(crate) struct NamedActors {
     shipped_runner: OnceLock<Arc<dyn ShippedActorRunner>>,
     code_records: code_records::CodeRecords,
     code_collections: code_collection::CodeCollections,
+    holds: holds::KnownHolds,
     awake: Mutex<BTreeMap<ObjectName, UnboundedSender<activation::Mail>>>,
     waiting_bytes: Arc<Semaphore>,
     /// The bytes of the heads that awake actors hold, and of those that have become garbage since a collection.
@@ -149,6 +168,8 @@ pub(crate) struct NamedActors {
     /// A turn holds one of the first until it has proved slow, and one of the second until it ends.
     quick_turns: Semaphore,
     running_turns: Semaphore,
+    /// Bounds the Python functions that actors run as jobs.
+    running_functions: Semaphore,
     code_files: Mutex<BTreeMap<ObjectName, Manifest>>,
     /// Until when a peer comes last for the actors of a class.
     unfit: Mutex<BTreeMap<(PeerId, String), Duration>>,
@@ -166,15 +187,30 @@ impl NamedActors {
             shipped_runner: OnceLock::new(),
             code_records: code_records::CodeRecords::default(),
             code_collections: code_collection::CodeCollections::default(),
+            holds: holds::KnownHolds::default(),
             awake: Mutex::default(),
             waiting_bytes: Arc::new(Semaphore::new(WAITING_BYTES_MAX)),
             cached_bytes: AtomicUsize::new(0),
             garbage_bytes: AtomicUsize::new(0),
             quick_turns: Semaphore::new(slots.max(1) as usize),
             running_turns: Semaphore::new(RUNNING_TURNS_MAX.max(slots as usize)),
+            running_functions: Semaphore::new(slots.max(1) as usize),
             code_files: Mutex::default(),
             unfit: Mutex::default(),
         }
+    }
+
+    /// Whether the mesh has a peer that reads only the first format of heads, and knows no holds or pins.
+    fn has_old_hosts(&self) -> bool {
+        self.jobs.capabilities.has_release_before([0, 6])
+    }
+
+    fn begin_turn(&self, name: &ObjectName, head: &Head) -> Turn {
+        let mut turn = Turn::new(name, head, self.ports.clock.wall_ms());
+        if self.has_old_hosts() {
+            turn.keep_old_format();
+        }
+        turn
     }
 }
 
@@ -198,7 +234,8 @@ impl ActorRequest {
         let messages: usize = match &self.work {
             ActorWork::Calls(batch) => batch.messages.iter().map(|it| it.len() + 128).sum(),
             ActorWork::Letters(delivery) => delivery.messages.iter().map(|(_, it)| it.len() + 128).sum(),
-            ActorWork::ReplaceCode | ActorWork::DropLetters { .. } => 0,
+            ActorWork::DeadLetters { ids, .. } => size_of_val(&ids[..]),
+            ActorWork::ReplaceCode | ActorWork::DropLetters { .. } | ActorWork::Adopt { .. } => 0,
         };
         let files = self.files.as_ref().map_or(0, |files| files.description.len() + size_of_val(&files.chunks[..]));
         1024 + messages + files + self.creation.as_ref().map_or(0, |creation| creation.arguments.len())

@@ -15,7 +15,6 @@ use futures::stream::{self, BoxStream, StreamExt};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::layout::recovery_plan::RecoveryPlan;
 use shoal_objects::metadata::salvage::SalvagedRegisters;
-use shoal_objects::objects::quota::{ACTOR_CODE, ACTORS};
 use shoal_types::{
     ChunkId, Error, Layout, Member, ObjectName, PeerId, RegisterKind, RegisterSpan, Request, Response, Result, Survivor,
 };
@@ -207,7 +206,7 @@ impl Services {
     }
 
     async fn count_objects(&self, page: &SalvagedRegisters, report: &mut RecoveryReport) -> Result<()> {
-        let objects = page.objects(&[ACTORS, ACTOR_CODE]);
+        let objects = page.objects();
         let chunks: BTreeSet<ChunkId> = objects.iter().flat_map(|(_, it)| &it.chunks).map(|chunk| chunk.id).collect();
         let missing = self.chunks.unavailable(chunks).await?;
         for (name, manifest) in objects {

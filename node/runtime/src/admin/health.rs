@@ -21,8 +21,8 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt};
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::metadata::versions::NoncurrentVersion;
-use shoal_objects::objects::quota::{ACTOR_CODE, ACTORS};
 use shoal_types::{
     ClusterRecoveryStats, DiskState, Health, ObjectEntry, ObjectName, PeerCondition, PeerId, RegisterPlace, Result,
 };
@@ -160,9 +160,8 @@ enum CheckupStep {
     Names(Option<String>),
     /// Old versions, after this one.
     Versions(Option<RegisterPlace>),
-    /// The code of named actors, and then their heads, after this name.
-    ActorCode(Option<String>),
-    Actors(Option<String>),
+    /// The mesh's own records that hold users' data: those of the first of these kinds after this name, and the rest.
+    Records(&'static [SystemRecord], Option<String>),
     Members,
 }
 
@@ -175,14 +174,9 @@ impl CheckupRun {
             let stepped = match step {
                 CheckupStep::Names(after) => self.names(after).await.map(|(update, next)| (update, Some(next))),
                 CheckupStep::Versions(after) => self.versions(after).await.map(|(update, next)| (update, Some(next))),
-                CheckupStep::ActorCode(after) => self.actor_records(ACTOR_CODE, after).await.map(|last| {
-                    let next = if last.is_some() { CheckupStep::ActorCode(last) } else { CheckupStep::Actors(None) };
-                    (self.progress(), Some(next))
-                }),
-                CheckupStep::Actors(after) => self.actor_records(ACTORS, after).await.map(|last| {
-                    let next = if last.is_some() { CheckupStep::Actors(last) } else { CheckupStep::Members };
-                    (self.progress(), Some(next))
-                }),
+                CheckupStep::Records(kinds, after) => {
+                    self.records(kinds, after).await.map(|next| (self.progress(), Some(next)))
+                }
                 CheckupStep::Members => self.members().await.map(|report| (report, None)),
             };
             match stepped {
@@ -206,16 +200,18 @@ impl CheckupRun {
         let last = page.last().map(|version| version.place.clone());
         let page = page.into_iter().map(|NoncurrentVersion { name, manifest, .. }| ObjectEntry { name, manifest });
         self.services.count_page(&mut self.counts, page.collect(), EntryKind::OldVersion).await?;
-        let next = last.filter(|_| more).map_or(CheckupStep::ActorCode(None), |last| CheckupStep::Versions(Some(last)));
+        let next = last
+            .filter(|_| more)
+            .map_or(CheckupStep::Records(SystemRecord::ALL, None), |last| CheckupStep::Versions(Some(last)));
         Ok((self.progress(), next))
     }
 
-    /// Counts a page of a folder in the mesh's own bucket. Returns its last name if more follow.
-    async fn actor_records(&mut self, folder: &str, after: Option<String>) -> Result<Option<String>> {
-        let (page, more) = self.services.metadata.list_system(folder, after.as_deref(), PAGE).await?;
-        let last = page.last().map(|entry| entry.name.to_string());
+    async fn records(&mut self, kinds: &'static [SystemRecord], after: Option<String>) -> Result<CheckupStep> {
+        let Some(at) = kinds.iter().position(|kind| kind.holds_user_data()) else { return Ok(CheckupStep::Members) };
+        let (page, more) = self.services.metadata.list_system(kinds[at].prefix(), after.as_deref(), PAGE).await?;
+        let last = page.last().map(|entry| entry.name.to_string()).filter(|_| more);
         self.services.count_page(&mut self.counts, page, EntryKind::ActorRecord).await?;
-        Ok(last.filter(|_| more))
+        Ok(CheckupStep::Records(&kinds[at + usize::from(last.is_none())..], last))
     }
 
     fn progress(&self) -> CheckupUpdate {

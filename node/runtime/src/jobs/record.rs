@@ -22,6 +22,7 @@ use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use shoal_messages::BuildRule;
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_types::{
     Caller, Error, Etag, JobDetails, JobGraph, JobId, JobOptions, JobPlan, JobState, JobSummary, JobTerms, JobWait,
@@ -36,7 +37,7 @@ use crate::jobs::record::stored_answer::StoredAnswer;
 use crate::jobs::record::title::without_url_secrets;
 
 /// The folder of the records.
-pub(super) const RECORDS: &str = "jobs/";
+pub(super) const RECORDS: &str = SystemRecord::Job.prefix();
 
 /// The bytes of a job's id that name its record. They follow from the request's id.
 pub(super) const KEY_BYTES: usize = 7;

@@ -1,5 +1,6 @@
 //! Takes a job from a client: starts it, or finds the job that the same request has started before.
 
+mod actor_job;
 mod follower;
 pub(crate) mod lookup;
 pub(crate) mod query_source;
@@ -31,12 +32,14 @@ use crate::jobs::submission::follower::Follower;
 use crate::jobs::tables::{PlannedJob, Tables};
 use crate::keys::audit;
 
-/// Whether a full queue refuses a job.
+/// Whether a full queue refuses a job, and whose requests it can repeat.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Admission {
     IfRoom,
     /// For a statement of a script, which has its room already.
     Always,
+    /// Like `IfRoom`, but the request id means the same job under any key, because another key may adopt the actor.
+    ForActor,
 }
 
 impl Jobs {
@@ -74,7 +77,7 @@ impl Jobs {
             self.add_own_shipment(&mut work).await?;
             self.check_shipment(&caller, &work, options).await?;
             self.capabilities.pin_builds(&mut work).await;
-            let mut record = self.new_record(caller, work, options, terms)?;
+            let mut record = self.new_record(admission, caller, work, options, terms)?;
             audit::job(&record.caller, "submit a job", record.job);
             if !record.is_durable
                 && options.is_resent
@@ -85,7 +88,7 @@ impl Jobs {
             {
                 return Ok((self.join(earlier.job, &record), true));
             }
-            if admission == Admission::IfRoom {
+            if admission != Admission::Always {
                 self.check_room()?;
             }
             let mut writer = self.keeps_records().then(Arc::<RecordWriter>::default);
@@ -244,7 +247,7 @@ impl Jobs {
     }
 
     /// Whether the work may change tables or objects.
-    pub(super) fn is_write(&self, work: &JobWork) -> bool {
+    pub(crate) fn is_write(&self, work: &JobWork) -> bool {
         match work {
             JobWork::Query(query) => self.ports.compute.is_write(&QuerySource::sql(&query.sql)),
             JobWork::Source { source, .. } => self.ports.compute.is_write(source),
@@ -263,6 +266,7 @@ impl Jobs {
 
     fn new_record(
         &self,
+        admission: Admission,
         caller: Caller,
         work: JobWork,
         options: JobOptions,
@@ -270,10 +274,11 @@ impl Jobs {
     ) -> Result<JobRecord> {
         let submitted_ms = self.ports.clock.wall_ms();
         let is_durable = self.keeps_records() && (options.is_detached || self.is_write(&work));
+        let scope = if admission == Admission::ForActor { &Caller::Owner } else { &caller };
         Ok(JobRecord {
-            job: self.new_job_id(options.request_id.map(|request| caller.scoped(request))),
+            job: self.new_job_id(options.request_id.map(|request| scope.scoped(request))),
             options,
-            digest: options.request_id.map(|_| digest(&caller, &work)).transpose()?.unwrap_or_default(),
+            digest: options.request_id.map(|_| digest(scope, &work)).transpose()?.unwrap_or_default(),
             submitted_ms,
             is_durable,
             answer_encoding: if is_durable { AnswerEncoding::Compressed } else { self.answer_encoding(&caller) },

@@ -8,11 +8,12 @@ use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_types::{Error, Etag, Key, KeyId, KeyName, KeyToken, ObjectName, Result, Rights, SecretText, wire};
 
 use super::{AGE_MAX, Keys};
 
-const OBJECT: &str = "keys/all";
+const OBJECT: &str = SystemRecord::Keys.prefix();
 
 const KEYS_MAX: usize = 1_000;
 

@@ -3,12 +3,13 @@
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::objects::request::ContentOptions;
 use shoal_types::{Error, ObjectName, Result, SecretText};
 
 use crate::services::Services;
 
-const KEY: &str = "tls/authority";
+const KEY: &str = SystemRecord::CertificateAuthority.prefix();
 
 impl Services {
     pub(crate) async fn certificate_authority(&self, proposal: Option<SecretText>) -> Result<Option<SecretText>> {

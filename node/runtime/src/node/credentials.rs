@@ -7,6 +7,7 @@ use bytes::BytesMut;
 use futures::TryStreamExt;
 use futures::future::{BoxFuture, FutureExt};
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_ports::CredentialSource;
 use shoal_types::{Credential, Error, ErrorClass, ObjectName, Result, wire};
 use tokio::sync::Mutex;
@@ -14,7 +15,7 @@ use tokio::sync::Mutex;
 use crate::services::Services;
 
 /// The key of the object. With one object for all, a peer learns them by one read of a register.
-const KEY: &str = "credentials/all";
+const KEY: &str = SystemRecord::Credentials.prefix();
 
 /// How long a peer uses the credentials that it has read. A change waits as long before it returns.
 const AGE_MAX: Duration = Duration::from_secs(1);

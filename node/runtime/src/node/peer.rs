@@ -10,7 +10,7 @@ mod faces;
 mod folders;
 mod garbage;
 pub(crate) mod jobs;
-mod keys;
+pub(crate) mod keys;
 mod limits;
 mod named_actors;
 mod objects;

@@ -182,7 +182,9 @@ impl Services {
             // It is served only as a flow.
             Call::Admin { .. } => Reply::Unknown,
             // The router answers the calls that take time.
-            Call::QuerySource { .. } | Call::ShipmentFitness { .. } | Call::Unknown => Reply::Unknown,
+            Call::QuerySource { .. } | Call::ActorJob { .. } | Call::ShipmentFitness { .. } | Call::Unknown => {
+                Reply::Unknown
+            }
         }
     }
 

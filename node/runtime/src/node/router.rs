@@ -12,7 +12,7 @@ use shoal_cluster::layout::merge::ClusterInfo;
 use shoal_cluster::membership::members::MembersMsg;
 use shoal_messages::{Call, Reply};
 use shoal_ports::Inbound;
-use shoal_types::{Error, Gossip, Request, Response, wire};
+use shoal_types::{Error, Gossip, QuerySource, Request, Response, wire};
 use tokio::sync::mpsc;
 
 use crate::services::Services;
@@ -135,6 +135,11 @@ impl Services {
                 match Call::decode(&request) {
                     Ok(Call::QuerySource { owner, sql, options }) => {
                         let answer = self.jobs.clone().serve_query_source(owner, sql, options);
+                        self.spawn("call", async move { send(answer.await) });
+                    }
+                    Ok(Call::ActorJob { caller, front_end, source, title, options }) => {
+                        let source = QuerySource { front_end, bytes: source.into() };
+                        let answer = self.jobs.clone().serve_actor_job(caller, source, title, options);
                         self.spawn("call", async move { send(answer.await) });
                     }
                     Ok(Call::ShipmentFitness { shipment }) => {

@@ -14,13 +14,14 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::node::Node;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::objects::Objects;
 use shoal_ports::{ByteStream, TableStore};
 use shoal_types::{BucketName, Error, Format, Manifest, ObjectEntry, ObjectName, Result, ResultKey};
 
 use super::answers::KeptAnswers;
 
-const RESULTS: &str = "results/";
+const RESULTS: &str = SystemRecord::CachedResult.prefix();
 
 const DAY_MS: u64 = 86_400_000;
 

@@ -17,6 +17,7 @@ use shoal_cluster::common::lock;
 use shoal_cluster::common::watch::Watch;
 use shoal_messages::Capability;
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::objects::request::ContentOptions;
 use shoal_placement::roles;
 use shoal_ports::TaskHandle;
@@ -30,7 +31,7 @@ use crate::streams::keeper::Keeper;
 use crate::streams::ownership::shown_error;
 
 /// The folder of the markers.
-const MARKERS: &str = "live/";
+const MARKERS: &str = SystemRecord::StreamMarker.prefix();
 
 /// Markers in one page.
 const PAGE: usize = 500;

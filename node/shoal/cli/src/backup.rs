@@ -5,7 +5,7 @@
 //! | `folder` | the files of a backup, on a disk or at a URL |
 //! | `local_files` | the operations on a disk |
 //! | `snapshot` | the file that lists what a mesh had at one time |
-//! | `capture` | reads the registers so that tables and streams fit together |
+//! | `capture` | reads the registers so that tables, streams and actors fit together |
 //! | `save` | copies the chunks that the folder lacks, and adds a snapshot |
 //! | `flag` | keeps a backup and a pruning from running at the same time |
 //! | `retention` | decides which snapshots are kept |
@@ -13,7 +13,7 @@
 //! | `check` | reads a backup through |
 //! | `listing` | lists the contents of a snapshot |
 //! | `selection` | which records a restore writes, and under which names |
-//! | `actors` | recognizes the records of named actors |
+//! | `actors` | reads the heads of named actors in a snapshot |
 //! | `load` | writes the selected records into a mesh |
 //! | `export` | restores the exports of 0.4.0 |
 
@@ -43,7 +43,7 @@ const JOBS: usize = 8;
 const TRIES: u32 = 6;
 
 /// Repeats an idempotent request while a peer dies or the mesh settles.
-async fn persistently<T, F: Future<Output = Result<T, ClientError>>>(
+pub(crate) async fn persistently<T, F: Future<Output = Result<T, ClientError>>>(
     request: impl Fn() -> F,
 ) -> Result<T, ClientError> {
     for attempt in 1..TRIES {

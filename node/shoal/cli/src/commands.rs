@@ -1,6 +1,6 @@
 //! One file per command: its options, its examples, and its code.
 
-mod actor;
+pub(crate) mod actor;
 mod append;
 mod backup;
 mod bucket;

@@ -1,5 +1,8 @@
+mod extension;
+
+use super::budget::{LETTERS_MAX, STATE_BYTES_MAX};
 use super::*;
-use crate::{ActorCode, Effects, Letter};
+use crate::{ActorCode, AlarmChange, Effects, Letter, Outcome, State};
 
 const MINUTE_MS: u64 = 60_000;
 
@@ -17,7 +20,7 @@ fn batch(head: &Head, caller: u8, number: u64, message: &'static str) -> Batch {
 
 /// Runs a turn of an actor that appends each message to its state, and replies with that. Returns whether it writes.
 fn run(head: &mut Head, now_ms: u64, fill: impl FnOnce(&mut Turn)) -> (bool, Vec<Result<Replies, TurnRefusal>>) {
-    let (mut turn, mut state) = (Turn::new(head, now_ms), head.state.to_vec());
+    let (mut turn, mut state) = (Turn::new(&name("b/x"), head, now_ms), head.state.to_vec());
     fill(&mut turn);
     let call = |call: &Call| {
         if let Input::Message(message) = &call.input {
@@ -95,10 +98,10 @@ fn letters_leave_in_order_and_count_once() {
     let (from, to) = (name("b/from"), name("b/to"));
     let (sender, mut head) = (Head::new(1, class(), Caller::Owner, 1), Head::new(2, class(), Caller::Owner, 1));
     let letter = |text: &'static str| Letter { to: to.clone(), class: class(), arguments: None, message: text.into() };
-    let mut turn = Turn::new(&sender, 1);
-    turn.construct(Bytes::new());
+    let mut turn = Turn::new(&name("b/x"), &sender, 1);
+    turn.construct(Bytes::new(), &Caller::Owner);
     let effects = Effects { letters: vec![letter("a"), letter("b")], ..Effects::default() };
-    let sender = turn.finish(Bytes::new(), vec![Outcome::succeeded(Bytes::new(), effects)]).next;
+    let sender = turn.finish(State::default(), vec![Outcome::succeeded(Bytes::new(), effects)]).next;
     let mut sender = sender.unwrap();
     let (both, _) = sender.delivery(&from, &to).unwrap();
     let one = Delivery { messages: both.messages[..1].to_vec(), ..both.clone() };
@@ -112,7 +115,7 @@ fn letters_leave_in_order_and_count_once() {
 
 #[test]
 fn a_call_beyond_a_limit_or_its_bucket_is_refused() {
-    let budget = Turn::new(&Head::new(1, class(), Caller::Owner, 1), 1).budget();
+    let budget = Turn::new(&name("b/x"), &Head::new(1, class(), Caller::Owner, 1), 1).budget();
     let sends = |to: &str, count| {
         let letter = Letter { to: name(to), class: class(), arguments: None, message: Bytes::new() };
         let effects = Effects { letters: vec![letter; count], ..Effects::default() };
@@ -124,7 +127,7 @@ fn a_call_beyond_a_limit_or_its_bucket_is_refused() {
 
 /// Delivers one letter for each character, to code that cannot read `unknown`. Returns the numbers of those refused.
 fn deliver(head: &mut Head, unknown: u8, senders: &[(&str, &'static str)]) -> Vec<u64> {
-    let mut turn = Turn::new(head, 1);
+    let mut turn = Turn::new(&name("b/x"), head, 1);
     for (sender, text) in senders {
         let messages = (1..).zip(text.as_bytes().chunks(1).map(Bytes::from_static)).collect();
         turn.add_delivery(&Delivery { sender: (name(sender), 1), messages }, &Caller::Owner);
@@ -167,11 +170,11 @@ fn an_alarm_stays_set_only_if_its_run_had_no_effect_and_no_later_call_changes_it
     let alarm_after = |ringing: Outcome, later: AlarmChange| {
         let mut head = Head::new(1, class(), Caller::Owner, 1);
         head.alarm = Some(Alarm { at_ms: 5, owner: Caller::Owner });
-        let mut turn = Turn::new(&head, 9);
+        let mut turn = Turn::new(&name("b/x"), &head, 9);
         turn.ring(None);
         turn.add_batch(&batch(&head, 1, 1, "a"), &Caller::Owner);
         let later = Outcome::succeeded(Bytes::new(), Effects { alarm: later, ..Effects::default() });
-        turn.finish(Bytes::new(), vec![ringing, later]).next.unwrap().alarm.map(|alarm| alarm.at_ms)
+        turn.finish(State::default(), vec![ringing, later]).next.unwrap().alarm.map(|alarm| alarm.at_ms)
     };
     let crashed = || Outcome::failed(Error::invalid("crashed", ""));
     let raised = Outcome { failure: Some("raised".into()), ..Outcome::succeeded(Bytes::new(), Effects::default()) };

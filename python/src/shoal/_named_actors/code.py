@@ -27,9 +27,9 @@ from .handle import NamedActor
 from .pickling import Key, dump, reduce_class
 
 #: The modules of this package that the process imports.
-_MODULES = """_classes _error _own_modules _named_actors/__init__ _named_actors/class_attributes
-_named_actors/context _named_actors/handle _named_actors/parts _named_actors/pickling _named_actors/printing
-_named_actors/turns _worker/__init__ _worker/__main__ _worker/classes
+_MODULES = """_classes _error _own_modules _params _named_actors/__init__ _named_actors/class_attributes
+_named_actors/context _named_actors/handle _named_actors/outcome _named_actors/parts _named_actors/pickling
+_named_actors/printing _named_actors/turns _worker/__init__ _worker/__main__ _worker/classes
 _worker/context _worker/control _worker/import_guard _worker/imports _worker/module_table _worker/outcomes
 _worker/refusal _worker/scope _worker/wire"""
 
@@ -37,8 +37,9 @@ _PACKAGE = b"""
 from ._error import Error
 from ._named_actors.context import ActorContext, this_actor
 from ._named_actors.handle import NamedActor
+from ._named_actors.outcome import JobOutcome
 
-Error.__module__ = NamedActor.__module__ = ActorContext.__module__ = __name__
+Error.__module__ = NamedActor.__module__ = ActorContext.__module__ = JobOutcome.__module__ = __name__
 
 def __getattr__(name):
     raise AttributeError(f"inside a named actor there is shoal.this_actor(), and no shoal.{name}")

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import json
 import math
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
-from datetime import datetime, timedelta
-from typing import Any, NoReturn
+from datetime import datetime, timedelta, tzinfo
+from typing import Any, Callable, NoReturn, Union
 
 from .._error import Error
+from .._params import Params, encode_params
 from .handle import Address, NamedActor, address_of
 
 #: More seconds than these, some 30 years, are a time that was meant as a date.
@@ -18,12 +20,15 @@ ALARM_SECONDS_MAX = 1e9
 #: A turn may wait this long for its process. A machine's clock that is no further ahead is taken to be right.
 TURN_DELAY_SECONDS_MAX = 60
 
+#: The method that receives the outcome of a job, or its name.
+Then = Union[Callable[..., Any], str, None]
+
 #: That of the call that runs in this process.
 current: ActorContext | None = None
 
 
 def this_actor() -> ActorContext:
-    """Inside a method of a named actor: its name, its alarm, and the way to other actors."""
+    """Inside a method of a named actor: its name, its alarm, its jobs, and the way to other actors."""
     if current is None:
         raise Error("this_actor() is for the methods of a named actor", "make one with mesh.named_actor(Class, name)")
     return current
@@ -45,19 +50,25 @@ class ActorContext:
         self.name = name
         #: The same whenever this call is run: another system can tell a repeat by it.
         self.call_id = call_id
+        #: Within ``alarm()``, the time in UTC for which the alarm was set. It identifies one run of a schedule.
+        self.alarm_time: datetime | None = None
         self._class = cls
         self._clock = clock
         self._letters: list[tuple[Address, bytes]] = []
         self._sets_alarm = False
         self._alarm_ms: int | None = None
+        self._schedule: dict[str, Any] | None = None
+        #: Each job as JSON, with its pickles.
+        self._jobs: list[tuple[dict[str, Any], list[bytes]]] = []
+        self._removes_actor = False
+        self._is_on_old_peer = False
 
     def __reduce__(self) -> NoReturn:
         raise TypeError("this_actor() serves one call and cannot be kept; call it again in each method")
 
     def set_alarm(self, when: float | timedelta | datetime) -> None:
         """Has the method ``alarm()`` called after so many seconds, or at a time. It replaces an earlier alarm."""
-        if not callable(getattr(self._class, "alarm", None)):
-            raise Error(f"{self._class.__name__} sets an alarm, and has no method alarm(self)", "add that method")
+        self._require_alarm_method()
         if isinstance(when, datetime):
             at = when.timestamp() if when.utcoffset() is not None else math.nan
         elif isinstance(when, timedelta):
@@ -67,10 +78,66 @@ class ActorContext:
         if not math.isfinite(at) or at >= 1 << 37:
             hint = "give the seconds from now, a timedelta, or a datetime with its zone"
             raise Error(f"{when!r} is no time for an alarm", hint)
-        self._sets_alarm, self._alarm_ms = True, max(math.ceil(at * 1000), 0)
+        self._sets_alarm, self._alarm_ms, self._schedule = True, max(math.ceil(at * 1000), 0), None
+
+    def repeat_alarm(
+        self, every: float | timedelta | None = None, *, cron: str | None = None, time_zone: str | tzinfo = "UTC"
+    ) -> None:
+        """Has ``alarm()`` called every so many seconds, or at the times of a cron expression in a time zone.
+
+        It replaces an earlier alarm. Setting the same schedule again keeps its next time.
+        """
+        self._require_alarm_method()
+        self._require_new_peer("repeat_alarm")
+        seconds = every.total_seconds() if isinstance(every, timedelta) else every
+        schedule: dict[str, Any]
+        if isinstance(cron, str) and every is None:
+            schedule = {"Cron": {"pattern": _checked_text(cron), "zone": _checked_text(str(time_zone))}}
+        elif cron is None and isinstance(seconds, (int, float)) and 0.1 <= seconds < ALARM_SECONDS_MAX:
+            schedule = {"Interval": {"ms": round(seconds * 1000)}}
+        else:
+            hint = "repeat_alarm(3600), with at least 0.1 seconds; or repeat_alarm(cron='30 2 * * *', time_zone='UTC')"
+            raise Error("repeat_alarm takes either an interval or a cron expression", hint)
+        self._sets_alarm, self._alarm_ms, self._schedule = True, None, schedule
 
     def cancel_alarm(self) -> None:
-        self._sets_alarm, self._alarm_ms = True, None
+        self._sets_alarm, self._alarm_ms, self._schedule = True, None, None
+
+    def sql(
+        self, query: str, *, params: Params | None = None, script: bool = False, then: Then = None, tag: Any = None
+    ) -> None:
+        """Starts a statement, or with ``script`` several, once the state is stored. A write commits exactly once.
+
+        The method ``then`` later gets a :class:`shoal.JobOutcome` with this ``tag``.
+        """
+        if not isinstance(query, str):
+            raise Error(f"the query is a {type(query).__name__}", "give SQL as a string")
+        if script and params is not None:
+            raise Error(
+                "a script takes no params", "start its statements one by one, each from the outcome of the last"
+            )
+        values = None if params is None else json.dumps(encode_params(params))
+        view = {"kind": "script" if script else "sql", "text": _checked_text(query), "params": values}
+        self._jobs.append((view, [self._envelope(then, tag, is_function=False)]))
+
+    def submit(
+        self, function: Callable[..., Any], /, *args: Any, then: Then = None, tag: Any = None, **kwargs: Any
+    ) -> None:
+        """Starts ``function(*args, **kwargs)`` in another process once the state is stored, so the actor stays free.
+
+        The method ``then`` later gets a :class:`shoal.JobOutcome` with this ``tag``, once, even if the function is repeated.
+        """
+        from .pickling import dump
+
+        if not callable(function):
+            raise Error(f"a {type(function).__name__} cannot be called", "submit(function, argument, then=self.method)")
+        pickles = [self._envelope(then, tag, is_function=True), dump((function, args, kwargs))]
+        self._jobs.append(({"kind": "function"}, pickles))
+
+    def remove(self) -> None:
+        """Removes the actor when this call ends. The calls and jobs that it has started still run."""
+        self._require_new_peer("remove")
+        self._removes_actor = True
 
     def named_actor(
         self, cls: type, name: str, /, *, args: Sequence[Any] = (), kwargs: Mapping[str, Any] | None = None
@@ -83,6 +150,32 @@ class ActorContext:
             what = f"{cls.__name__} is not part of this actor's code"
             raise Error(what, "name a class of your program in a method, or give the actor a handle as an argument")
         return NamedActor(address._replace(arguments=dump((tuple(args), dict(kwargs or {})))), send_letter)
+
+    def _envelope(self, then: Then, tag: Any, *, is_function: bool) -> bytes:
+        """What comes back with the outcome of a job."""
+        from .pickling import dump
+
+        self._require_new_peer("a job")
+        name = getattr(then, "__name__", then)
+        if then is not None and not (isinstance(name, str) and callable(getattr(self._class, name, None))):
+            raise Error(
+                f"then={then!r} is no method of {self._class.__name__}", "give a method, as in then=self.loaded"
+            )
+        return dump((name, tag, is_function))
+
+    def _require_alarm_method(self) -> None:
+        if not callable(getattr(self._class, "alarm", None)):
+            raise Error(f"{self._class.__name__} sets an alarm, and has no method alarm(self)", "add that method")
+
+    def _require_new_peer(self, feature: str) -> None:
+        if self._is_on_old_peer:
+            raise Error(f"{feature} needs all peers to run release 0.6.0 or later", "upgrade the others")
+
+
+def _checked_text(text: str) -> str:
+    """Raises for a lone surrogate, which a peer could not read."""
+    text.encode()
+    return text
 
 
 class _Unanswered(Future[Any]):

@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 
 #: The actors whose code is replaced at the same time.
 REPLACED_AT_ONCE = 16
+#: The mesh may collect uploaded code before an actor has taken it.
+UPLOADS_MAX = 3
 
 
 class ActorOptions(NamedTuple):
@@ -128,12 +130,13 @@ class _Program:
             head = {"class": address.class_name, "program": self._view, "replaces_code": replace_code}
             return self._mesh._post_office().ask(address.name, head, [arguments])
 
-        try:
-            return ask()
-        except Error as error:
-            if error.kind != "not_found":
-                raise
-        self._mesh._with_failover(self._upload)
+        for _ in range(UPLOADS_MAX):
+            try:
+                return ask()
+            except Error as error:
+                if error.kind != "not_found":
+                    raise
+            self._mesh._with_failover(self._upload)
         return ask()
 
     def _upload(self, peer: Gateway) -> None:

@@ -12,17 +12,21 @@ import sys
 import time
 import traceback
 import types
+from datetime import datetime, timezone
 from typing import Any, Callable
 
 from .._worker import classes, scope  # noqa: F401, pickles name their hooks
 from . import context, printing
 from .class_attributes import changed_attribute, snapshot_attributes
 from .handle import LIST_OUTSIDE_CLASSES, loading_post, opening_handles
+from .outcome import JobOutcome, decode_outcome
 from .parts import LENGTH, decode_parts, encode_parts
 from .pickling import brought_classes, class_named, code_classes, dump, forget_brought, load_code
 
 #: So many last letters of what a call prints go back to its caller.
 PRINTED_LETTERS_MAX = 4096
+#: A state of up to so many bytes is pickled before each call of another actor, to tell whether a failure has changed it.
+COMPARED_STATE_BYTES_MAX = 16 << 10
 
 
 def main(code: bytes) -> None:
@@ -53,11 +57,20 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
         sys.exit(f"the code has no class {turn['class']}")
     # The state of a turn without calls is stored only when the code is replaced.
     opening_handles.set(not turn["calls"])
-    actor = _load_state(values.pop(0), turn["name"]) if turn["has_state"] else None
+    stored = values.pop(0) if turn["has_state"] else None
+    actor = None if stored is None else _load_state(stored, turn["name"])
     own_classes = [its for its in cls.__mro__ if any(its is other for other in code_classes.values())]
     views, results, shared = [], [], snapshot_attributes(own_classes)
-    for (call_id, kind), value in zip(turn["calls"], values):
-        call = context.current = context.ActorContext(turn["name"], call_id, cls, clock)
+    unattended = set(turn.get("unattended", ()))
+    reply_bytes, reply_bytes_max = 0, turn.get("reply_bytes", sys.maxsize)
+    for at, ((call_id, kind), value) in enumerate(zip(turn["calls"], values)):
+        call = context.ActorContext(turn["name"], call_id, cls, clock)
+        call._is_on_old_peer = "unattended" not in turn
+        if kind == "alarm" and "alarm_ms" in turn:
+            call.alarm_time = datetime.fromtimestamp(turn["alarm_ms"] / 1000, timezone.utc)
+        context.current = None if kind == "function" else call
+        is_compared = at in unattended and stored is not None
+        before = _snapshot(actor) if is_compared and at and len(stored or b"") <= COMPARED_STATE_BYTES_MAX else None
         printed, failure = io.StringIO(), None
         method = None
         is_unreadable = False
@@ -67,25 +80,30 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
                     args, kwargs = pickle.loads(value)
                     actor, result = cls(*args, **kwargs), None
                 else:
-                    name, args, kwargs = ("alarm", (), {}) if kind == "alarm" else pickle.loads(value)
-                    method = brought_classes if name == LIST_OUTSIDE_CLASSES else getattr(actor, name)
+                    method, args, kwargs = _method_for(actor, kind, value)
                     result = _call_method(method, args, kwargs)
-            outcome: tuple[bytes, str | None] = dump(result), None
+            outcome: tuple[bytes, str | None] = dump(None if kind == "outcome" else result), None
         except BaseException as error:  # noqa: BLE001, it is the outcome
             failure = traceback.format_exception_only(type(error), error)[-1].strip()
             outcome = _dump_exception(error), _describe(error)
             is_unreadable = kind == "message" and (method is None or _has_refused_arguments(method, error))
         finally:
             context.current = None
-        results.append(dump((*outcome, printed.getvalue()[-PRINTED_LETTERS_MAX:])))
-        letters = []
-        for address, message in call._letters:
-            letters.append({"to": address.name, "class": address.class_name, "has_arguments": bool(address.arguments)})
-            results += filter(None, (address.arguments, message))
+        has_changed_state = None
+        if failure is not None and is_compared:
+            before = before if at else _snapshot(pickle.loads(stored or b""))
+            has_changed_state = False if method is None else before and before != _snapshot(actor)
+        reply = dump((*outcome, printed.getvalue()[-PRINTED_LETTERS_MAX:]))
+        reply_bytes += len(reply)
+        view, pickles = _effects_of(call)
         failure = failure and failure.encode(errors="replace").decode()
-        alarm = {"sets_alarm": call._sets_alarm, "alarm_ms": call._alarm_ms}
-        views.append({"failure": failure, "letters": letters, "is_unreadable": is_unreadable, **alarm})
-        if until is not None and (is_unreadable or time.monotonic() >= until):
+        views.append(
+            {"failure": failure, "is_unreadable": is_unreadable, "has_changed_state": has_changed_state, **view}
+        )
+        results += [reply, *pickles]
+        if until is not None and (
+            is_unreadable or call._removes_actor or reply_bytes >= reply_bytes_max or time.monotonic() >= until
+        ):
             break
     if changed := changed_attribute(own_classes, shared):
         sys.exit(
@@ -93,6 +111,45 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
             "set it in __init__; or, if it is a cache, begin its name with an underscore"
         )
     return encode_parts({"calls": views}, [_dump_state(actor, turn["name"]), *results])
+
+
+def _method_for(actor: Any, kind: str, value: bytes) -> tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]:
+    """Returns what a call runs, with its arguments."""
+    if kind == "alarm":
+        return actor.alarm, (), {}
+    if kind == "outcome":
+        then, outcome = decode_outcome(value)
+        # A failure that no method receives becomes a dead letter.
+        return (_raise_failure if then is None else getattr(actor, then)), (outcome,), {}
+    target, args, kwargs = pickle.loads(value)
+    if kind == "function":
+        return target, args, kwargs
+    return (brought_classes if target == LIST_OUTSIDE_CLASSES else getattr(actor, target)), args, kwargs
+
+
+def _raise_failure(outcome: JobOutcome) -> None:
+    if outcome.error is not None:
+        raise outcome.error
+
+
+def _effects_of(call: context.ActorContext) -> tuple[dict[str, Any], list[bytes]]:
+    """Returns what a call has sent and set as JSON, and the pickles of its letters and jobs."""
+    letters = []
+    pickles: list[bytes] = []
+    for address, message in call._letters:
+        letters.append({"to": address.name, "class": address.class_name, "has_arguments": bool(address.arguments)})
+        pickles += filter(None, (address.arguments, message))
+    pickles += [pickled for _, values in call._jobs for pickled in values]
+    alarm = {"sets_alarm": call._sets_alarm, "alarm_ms": call._alarm_ms, "schedule": call._schedule}
+    jobs = [view for view, _ in call._jobs]
+    return {"letters": letters, "jobs": jobs, "removes_actor": call._removes_actor, **alarm}, pickles
+
+
+def _snapshot(actor: Any) -> bytes | None:
+    try:
+        return dump(actor, is_state=True)
+    except Exception:  # noqa: BLE001, the end of the turn reports it
+        return None
 
 
 def _has_refused_arguments(method: Callable[..., Any], error: BaseException) -> bool:

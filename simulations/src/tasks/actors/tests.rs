@@ -1,4 +1,7 @@
+mod backups;
 mod deployment;
+mod jobs;
+mod replies;
 mod shipped;
 
 use std::collections::BTreeSet;

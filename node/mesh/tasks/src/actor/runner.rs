@@ -5,13 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_actor::{ActorClass, ActorCode, Call, Effects, Input, Outcome, RUN_SLICE};
+use shoal_actor::{ActorClass, ActorCode, Call, Effects, Input, Outcome, RUN_REPLY_BYTES, RUN_SLICE, State};
 use shoal_ports::Clock;
 use shoal_runtime::{ActorRunner, TurnInput, TurnOutput};
 use shoal_types::{Error, Result};
 
-use super::state_shape::{check_shape, split_shape, with_shape};
-use super::{Actor, ActorContext, StoredState, bytes_of};
+use super::state_layout::{check_layout, layout_of};
+use super::{Actor, ActorContext, JobOutcome, StoredState, bytes_of};
 use crate::TaskThreads;
 use crate::encoding::decode;
 use crate::panics::{Unwind, catch_unwind};
@@ -85,21 +85,24 @@ fn attach_code(output: &mut TurnOutput, code: &ActorCode, bodies: &[ActorBody]) 
     }
 }
 
-/// Runs the first calls of a turn: at least one, and none after an unreadable message.
+/// Runs the first calls of a turn: at least one, and none after one that [ends the run](Outcome::ends_run).
 pub(super) fn run_turn<A: Actor>(turn: TurnInput, has_time: &HasTime<'_>) -> Result<TurnOutput> {
     let TurnInput { name, class, state, now_ms, calls } = turn;
-    let mut actor = match (state.as_deref().map(split_shape), class.code.rust_version()) {
+    let mut actor = match (&state, class.code.rust_version()) {
         (None, _) => A::default(),
-        (Some((_, bytes)), Some(version)) if version < A::VERSION => A::upgrade(StoredState { version, bytes })?,
-        (Some((shape, bytes)), _) => check_shape(decode(bytes)?, shape)?,
+        (Some(State { bytes, .. }), Some(version)) if version < A::VERSION => {
+            A::upgrade(StoredState { version, bytes })?
+        }
+        (Some(State { bytes, layout }), _) => check_layout(decode(bytes)?, layout)?,
     };
-    let mut outcomes = Vec::new();
-    for Call { id: call_id, input } in calls {
-        if !outcomes.is_empty() && !has_time() {
+    let mut outcomes = Vec::<Outcome>::new();
+    let mut reply_bytes = 0;
+    for Call { id: call_id, input, .. } in calls {
+        if outcomes.last().is_some_and(|last| last.ends_run() || reply_bytes >= RUN_REPLY_BYTES || !has_time()) {
             break;
         }
-        let mut context =
-            ActorContext { name: name.clone(), call_id, now_ms, effects: Effects::default(), failure: None };
+        let effects = Effects::default();
+        let mut context = ActorContext { name: name.clone(), call_id, now_ms, alarm_ms: None, effects, failure: None };
         let reply = match input {
             Input::Construct(_) => Bytes::new(),
             Input::Message(message) => match decode(&message) {
@@ -109,19 +112,25 @@ pub(super) fn run_turn<A: Actor>(turn: TurnInput, has_time: &HasTime<'_>) -> Res
                     break;
                 }
             },
-            Input::Alarm => {
+            Input::Alarm { at_ms } => {
+                context.alarm_ms = Some(at_ms);
                 actor.alarm(&mut context);
                 Bytes::new()
             }
+            Input::JobOutcome { tag, result } => {
+                actor.job_ended(JobOutcome::new(&tag, result), &mut context);
+                Bytes::new()
+            }
+            Input::Function(_) => return Err(Error::bug("a Rust actor was given a Python function")),
         };
         context.failure.map_or(Ok(()), Err)?;
+        reply_bytes += reply.len();
         outcomes.push(Outcome::succeeded(reply, context.effects));
     }
     // A state that cannot be read again must not be stored.
-    let state = bytes_of(&actor)?;
-    let decoded = decode::<A>(&state)?;
-    let state = if class.code.shipped().is_some() { with_shape(&decoded, &state)? } else { state };
-    Ok(TurnOutput { state, outcomes })
+    let bytes = bytes_of(&actor)?;
+    let layout = layout_of(&decode::<A>(&bytes)?)?;
+    Ok(TurnOutput { state: State { bytes, layout }, outcomes })
 }
 
 #[cfg(test)]
@@ -146,7 +155,8 @@ mod tests {
 
     /// Returns for each outcome whether its message was unreadable.
     fn run(messages: &[u8], has_time: bool) -> Vec<bool> {
-        let call = |byte: &u8| Call { id: String::new(), input: Input::Message(vec![*byte].into()) };
+        let call =
+            |byte: &u8| Call { id: String::new(), input: Input::Message(vec![*byte].into()), is_unattended: false };
         let calls = messages.iter().map(call).collect();
         let turn =
             TurnInput { name: "b/a".parse().unwrap(), class: class_of::<Flags>(), state: None, now_ms: 0, calls };

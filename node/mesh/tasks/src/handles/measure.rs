@@ -1,8 +1,7 @@
 //! A serializer that fingerprints the structure of values and estimates their memory.
 //!
 //! Postcard stores no names or types, so bytes often decode as the wrong type. The writer and the reader therefore
-//! both measure their values, and the fingerprints must be equal. Shipped actors store theirs, so the hash must
-//! never change.
+//! both measure their values, and the fingerprints must be equal.
 
 use std::fmt::Error as Failed;
 
@@ -35,12 +34,6 @@ impl Measure {
         self.memory_bytes = self.memory_bytes.max(at_least);
         Ok(())
     }
-}
-
-/// Fingerprints the names, types and order of a value's parts.
-pub(crate) fn shape_of<T: Serialize>(value: &T) -> Result<u64> {
-    let mut measure = Measure::default();
-    measure.add(value).map(|()| measure.shape)
 }
 
 /// A position within a value.

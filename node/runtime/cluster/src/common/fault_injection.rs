@@ -148,6 +148,8 @@ pub enum InjectedMemberBug {
     ListsWithTwoSilent,
     /// A peer expires data by its own wall clock instead of the members' median time.
     TrustsOwnClock,
+    /// Actors go on exchanging messages while a backup reads them.
+    IgnoresActorHolds,
 }
 
 impl fmt::Display for InjectedBug {

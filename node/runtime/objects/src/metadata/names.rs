@@ -6,11 +6,12 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::consensus::proposer::{Acceptors, ProposalOptions, ProposalStart};
 use shoal_register::{Decision, Ending, Outcome};
 use shoal_types::{
-    AppliedRequests, Attributes, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterOp, RequestId, Result,
-    StoredObject, wire,
+    AppliedRequests, Attributes, BucketName, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterOp,
+    RequestId, Result, StoredObject, wire,
 };
 
 use crate::metadata::conditional_write::{ConditionalWrite, PutCondition};
+use crate::metadata::system_record::SystemRecord;
 use crate::metadata::{Metadata, versions};
 
 impl Metadata {
@@ -48,6 +49,9 @@ impl Metadata {
             let groups = layout.acceptors(placed_by).groups();
             Ok(Acceptors { groups, layout: layout.id() })
         };
+        // One host replaces the head of an actor again and again.
+        let is_head = matches!(SystemRecord::of_key(key), Some((SystemRecord::ActorHead, _)));
+        let begin = if is_head && begin == ProposalStart::Racing { ProposalStart::Chained } else { begin };
         let proposing = ProposalOptions { begin, is_built_on };
         let outcome = self.consensus.propose(key.clone(), present()?, Some(&present), proposing, bounded).await?;
         match too_long {
@@ -143,6 +147,9 @@ impl Metadata {
     ) -> Result<WriteOutcome> {
         Manifest::check_chunks(written.chunks.len())?;
         self.check_attributes(attributes)?;
+        if name.bucket() == BucketName::SYSTEM && SystemRecord::of(name).is_none() {
+            return Err(Error::bug(format!("'{name}' is no listed kind of record")));
+        }
         let clock = self.version_clock(name).await?;
         let (drawn, mut modified_ms) = (self.draw_id(&conditional.condition, clock), written.modified_ms);
         let (lists_chunks, mut is_late) = (!written.chunks.is_empty(), false);

@@ -14,6 +14,7 @@ use shoal_types::{
 use crate::metadata::Metadata;
 use crate::metadata::listing::{NewestValue, merge_pages};
 use crate::metadata::names::manifest;
+use crate::metadata::system_record::SystemRecord;
 
 /// Registers that each survivor is asked for at once. With the longest names they fit a frame.
 const PAGE: u32 = 256;
@@ -32,16 +33,17 @@ pub struct SalvagedRegisters {
 }
 
 impl SalvagedRegisters {
-    /// The users' objects among them, and those with chunks in some folders of the mesh's own bucket.
+    /// The users' objects among them, and the mesh's own records that have users' data in chunks.
     ///
     /// All others, and values that cannot be read, are restored all the same.
-    pub fn objects(&self, system_folders: &[&str]) -> Vec<(&ObjectName, Manifest)> {
+    pub fn objects(&self) -> Vec<(&ObjectName, Manifest)> {
         let mut objects = Vec::new();
         for (key, newest) in &self.newest {
             if let RegisterKey::Object(name) = key
                 && let Ok(Some(manifest)) = manifest(newest.value.as_ref())
                 && (name.bucket() != BucketName::SYSTEM
-                    || !manifest.chunks.is_empty() && system_folders.iter().any(|it| name.key().starts_with(it)))
+                    || !manifest.chunks.is_empty()
+                        && SystemRecord::of(name).is_some_and(|(kind, _)| kind.holds_user_data()))
             {
                 objects.push((name, manifest));
             }

@@ -14,6 +14,7 @@ use shoal_types::{
 };
 
 use crate::gc::lease::Lease;
+use crate::metadata::system_record::SystemRecord;
 use crate::objects::Objects;
 use crate::objects::held_bytes::HeldBytes;
 use crate::objects::upload::ChunkUpload;
@@ -29,15 +30,6 @@ const CHUNK_BYTES_MAX: usize = 64 << 20;
 
 /// A value with the longest key.
 const RECORD_BYTES_MAX: usize = RegisterOp::VALUE_BYTES_MAX + (4 << 10);
-
-/// The folders of the mesh's own bucket that hold settings, and reminders of dropped tables.
-const SETTINGS: [&str; 4] = ["buckets/", "cors/", "limits/", "trash/"];
-
-/// Its folders that hold named actors, their code and their markers.
-const ACTORS: [&str; 3] = ["actors/", "actor-code/", "actor-markers/"];
-
-/// The objects of the mesh's own bucket that hold secrets.
-const SECRETS: [&str; 2] = ["credentials/all", "keys/all"];
 
 /// Buckets and folders of work under way, which mean nothing in another mesh.
 const TRANSIENT_BUCKETS: [&str; 3] = ["_shoal-scratch", "_shoal-results", "_shoal-reader-"];
@@ -87,10 +79,31 @@ impl RecordClass {
                 || TRANSIENT_FOLDERS.iter().any(|folder| name.as_str().contains(folder));
             return (!is_transient).then_some(Self::Data);
         }
-        match SECRETS.contains(&name.key()) {
-            true => Some(Self::Secret),
-            false if ACTORS.iter().any(|folder| name.key().starts_with(folder)) => Some(Self::Data),
-            false => SETTINGS.iter().any(|folder| name.key().starts_with(folder)).then_some(Self::Setting),
+        Self::of_kind(SystemRecord::of(name)?.0)
+    }
+
+    fn of_kind(kind: SystemRecord) -> Option<Self> {
+        use SystemRecord as Kind;
+        match kind {
+            Kind::ActorHead | Kind::ActorCode | Kind::ActorMarker => Some(Self::Data),
+            Kind::Bucket | Kind::Cors | Kind::Limits | Kind::TrashReminder => Some(Self::Setting),
+            Kind::Keys | Kind::Credentials => Some(Self::Secret),
+            // Each mesh has its own.
+            Kind::CertificateAuthority => None,
+            // A restored stream writes these again.
+            Kind::StreamMarker | Kind::ReplicationSlot => None,
+            // These belong to work under way, which ends with its mesh.
+            Kind::Job
+            | Kind::JobTombstone
+            | Kind::Answer
+            | Kind::CachedResult
+            | Kind::Session
+            | Kind::SessionPart
+            | Kind::Upload
+            | Kind::UploadPart
+            | Kind::Lock
+            | Kind::ActorReplies
+            | Kind::ActorHolds => None,
         }
     }
 }

@@ -13,10 +13,11 @@ use shoal_cluster::common::lock;
 use shoal_types::{BucketName, Error, Format, ListEntry, ListQuery, Manifest, ObjectName, Result};
 
 use crate::metadata::conditional_write::PutCondition;
+use crate::metadata::system_record::SystemRecord;
 use crate::objects::Objects;
 
 /// The folder of the records, in the mesh's own bucket.
-const RECORDS: &str = "buckets/";
+const RECORDS: &str = SystemRecord::Bucket.prefix();
 
 /// How long a bucket counts as existing after it was found.
 const FRESH: Duration = Duration::from_secs(5);

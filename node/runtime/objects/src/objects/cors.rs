@@ -5,6 +5,7 @@ use shoal_types::{BucketName, ObjectName, Result};
 
 use crate::gc::lease::Lease;
 use crate::metadata::conditional_write::PutCondition;
+use crate::metadata::system_record::SystemRecord;
 use crate::objects::Objects;
 
 impl Objects {
@@ -24,5 +25,5 @@ impl Objects {
 }
 
 fn record_of(bucket: &BucketName) -> Result<ObjectName> {
-    ObjectName::system(&format!("cors/{}", bucket.for_clients()?))
+    SystemRecord::Cors.name(bucket.for_clients()?)
 }

@@ -9,10 +9,11 @@ use shoal_types::{BucketLimits, BucketName, Error, Etag, Format, LimitsChange, M
 
 use crate::gc::lease::Lease;
 use crate::metadata::conditional_write::PutCondition;
+use crate::metadata::system_record::SystemRecord;
 use crate::objects::{Objects, quota};
 
 /// The folder of the records, in the mesh's own bucket.
-pub const LIMITS: &str = "limits/";
+pub const LIMITS: &str = SystemRecord::Limits.prefix();
 
 /// Records that are listed in one page.
 const PAGE: u32 = 200;

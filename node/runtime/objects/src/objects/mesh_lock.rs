@@ -16,6 +16,7 @@ use shoal_cluster::common::{ServiceFuture, lock};
 use shoal_types::{Attributes, Error, Etag, Manifest, ObjectName, Result};
 
 use crate::metadata::conditional_write::PutCondition;
+use crate::metadata::system_record::SystemRecord;
 use crate::metadata::version_id::without_content;
 use crate::objects::Objects;
 
@@ -131,7 +132,7 @@ impl Objects {
 }
 
 fn record_of(subject: &str) -> Result<ObjectName> {
-    ObjectName::system(&format!("locks/{}", blake3::hash(subject.as_bytes()).to_hex()))
+    SystemRecord::Lock.name(blake3::hash(subject.as_bytes()).to_hex())
 }
 
 #[cfg(test)]

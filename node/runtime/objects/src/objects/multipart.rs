@@ -22,10 +22,11 @@ use futures::{StreamExt, stream};
 use shoal_types::{Attributes, BucketName, Error, Format, ObjectName, Result, StoredObject, UploadId};
 
 use crate::metadata::conditional_write::PutCondition;
+use crate::metadata::system_record::SystemRecord;
 use crate::objects::Objects;
 
 /// The folder of the uploads, in the mesh's own bucket.
-const UPLOADS: &str = "uploads/";
+const UPLOADS: &str = SystemRecord::Upload.prefix();
 
 /// Uploads or parts that are read in one page.
 const PAGE: u32 = 1_000;

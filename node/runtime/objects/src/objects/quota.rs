@@ -18,14 +18,8 @@ use shoal_cluster::common::{ServiceFuture, lock};
 use shoal_types::{BucketLimits, BucketName, Error, ObjectName, Result, StoredObject, units};
 use tokio::sync::Mutex as AsyncMutex;
 
+use crate::metadata::system_record::SystemRecord;
 use crate::objects::Objects;
-
-/// The folder of stored answers, in the mesh's own bucket. One whose name ends in `@BUCKET` counts for that bucket.
-pub const ANSWERS: &str = "answers/";
-
-/// The folders of named actors and of their code, in the same bucket. Their folders `BUCKET/` count for that bucket.
-pub const ACTORS: &str = "actors/";
-pub const ACTOR_CODE: &str = "actor-code/";
 
 /// The bucket of the keys' scratch folders. What lies in its folder `BUCKET/` counts for that bucket.
 pub const SCRATCH_BUCKET: &str = "_shoal-scratch";
@@ -330,16 +324,50 @@ impl Measurement {
     }
 }
 
+/// How the name of a record tells the bucket whose quota it counts against.
+enum Payer {
+    /// It begins with `BUCKET/`.
+    Folder,
+    /// It ends in `@BUCKET`, if it has a payer.
+    Suffix,
+}
+
+fn payer_of_kind(kind: SystemRecord) -> Option<Payer> {
+    use SystemRecord as Kind;
+    match kind {
+        Kind::ActorHead | Kind::ActorCode => Some(Payer::Folder),
+        Kind::Answer => Some(Payer::Suffix),
+        // Unfinished uploads are measured by their own records.
+        Kind::Upload | Kind::UploadPart => None,
+        // These are small, or have a bound of their own.
+        Kind::Keys
+        | Kind::Credentials
+        | Kind::CertificateAuthority
+        | Kind::Bucket
+        | Kind::Cors
+        | Kind::Limits
+        | Kind::TrashReminder
+        | Kind::Job
+        | Kind::JobTombstone
+        | Kind::CachedResult
+        | Kind::Session
+        | Kind::SessionPart
+        | Kind::Lock
+        | Kind::StreamMarker
+        | Kind::ReplicationSlot
+        | Kind::ActorMarker
+        | Kind::ActorReplies
+        | Kind::ActorHolds => None,
+    }
+}
+
 /// The prefixes of the objects that may count against a bucket's quota.
-fn charged_prefixes(bucket: &BucketName) -> [String; 5] {
-    let system = BucketName::SYSTEM;
-    [
-        format!("{bucket}/"),
-        format!("{system}/{ANSWERS}"),
-        format!("{SCRATCH_BUCKET}/{bucket}/"),
-        format!("{system}/{ACTORS}{bucket}/"),
-        format!("{system}/{ACTOR_CODE}{bucket}/"),
-    ]
+fn charged_prefixes(bucket: &BucketName) -> Vec<String> {
+    let records = SystemRecord::ALL.iter().filter_map(|kind| match payer_of_kind(*kind)? {
+        Payer::Folder => Some(format!("{}{bucket}/", kind.path())),
+        Payer::Suffix => Some(kind.path()),
+    });
+    [format!("{bucket}/"), format!("{SCRATCH_BUCKET}/{bucket}/")].into_iter().chain(records).collect()
 }
 
 /// The bucket whose quota a name counts against.
@@ -350,8 +378,9 @@ fn payer_of(name: &ObjectName) -> Option<BucketName> {
     if name.bucket() != BucketName::SYSTEM {
         return Some(name.bucket_name());
     }
-    if let Some(rest) = name.key().strip_prefix(ACTORS).or(name.key().strip_prefix(ACTOR_CODE)) {
-        return rest.split('/').next()?.parse().ok();
+    let (kind, rest) = SystemRecord::of(name)?;
+    match payer_of_kind(kind)? {
+        Payer::Folder => rest.split('/').next()?.parse().ok(),
+        Payer::Suffix => rest.rsplit_once('@')?.1.parse().ok(),
     }
-    name.key().strip_prefix(ANSWERS)?.rsplit_once('@')?.1.parse().ok()
 }

@@ -9,12 +9,13 @@ use futures::channel::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use futures::{FutureExt, StreamExt};
-use shoal_actor::{ActorClass, Alarm};
+use shoal_actor::{ActorClass, Alarm, ArchiveIndex, JobEnd};
 use shoal_cluster::common::lock;
 use shoal_types::{Caller, Error, ObjectName};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::backoff::Backoff;
+use super::outbox::DeliveryEnd;
 use super::records::StoredHead;
 use super::turns::Interruption;
 use super::waker::HORIZON;
@@ -46,12 +47,19 @@ pub(super) enum Mail {
         last: u64,
         refusal: Option<Refusal>,
     },
+    JobEnded {
+        number: u64,
+        attempt: u32,
+        end: JobEnd,
+    },
 }
 
 /// A request in the mailbox of an actor.
 pub(super) struct Waiting {
     pub(super) request: ActorRequest,
     pub(super) caller: Caller,
+    /// Whether the record of a removed actor answers it.
+    pub(super) is_for_removed: bool,
     answer: oneshot::Sender<HostAnswer>,
     _room: OwnedSemaphorePermit,
 }
@@ -68,12 +76,19 @@ pub(super) struct Activation {
     pub(super) fit_for: Option<ActorClass>,
     /// The actors to which letters are on their way, and those that have taken some.
     pub(super) delivering: BTreeSet<ObjectName>,
-    pub(super) delivered: BTreeMap<ObjectName, (u64, Option<Error>)>,
+    pub(super) delivered: BTreeMap<ObjectName, DeliveryEnd>,
+    /// The jobs that this host follows, and the attempts whose end no turn has stored yet.
+    pub(super) running_jobs: BTreeSet<u64>,
+    pub(super) ended_jobs: BTreeMap<u64, (u32, JobEnd)>,
+    /// The callers in the reply archives that this host has read or written.
+    pub(super) archives: BTreeMap<u64, ArchiveIndex>,
     /// The actors that cannot read their next letter.
     pub(super) held: BTreeMap<ObjectName, Backoff>,
     /// The alarm whose last run has failed without any effect.
     pub(super) failed_alarm: Option<Backoff>,
-    /// Whether the key has ended that its letters are sent for.
+    /// Whether the keys of all its letters and jobs have ended.
+    pub(super) is_stalled: bool,
+    /// Whether an operator or a restore has paused its background work.
     pub(super) is_paused: bool,
     /// When a turn without a request is due after a failure.
     pub(super) retry_at: Option<Duration>,
@@ -96,7 +111,7 @@ impl NamedActors {
         let room = self.waiting_bytes.clone().try_acquire_many_owned(request.bytes() as u32);
         let room = room.map_err(|_| Refusal::Busy(Error::Busy { peer: self.me, retry_after_ms: BUSY_RETRY_MS }))?;
         let ((answer, answered), name) = (oneshot::channel(), request.name.clone());
-        let mail = Mail::Request(Box::new(Waiting { request, caller, answer, _room: room }));
+        let mail = Mail::Request(Box::new(Waiting { request, caller, is_for_removed: false, answer, _room: room }));
         {
             let mut awake = lock(&self.awake);
             // The mailbox of an activation that has crashed takes nothing, and is replaced.
@@ -130,6 +145,10 @@ impl Activation {
             delivered: BTreeMap::new(),
             held: BTreeMap::new(),
             failed_alarm: None,
+            running_jobs: BTreeSet::new(),
+            ended_jobs: BTreeMap::new(),
+            archives: BTreeMap::new(),
+            is_stalled: false,
             is_paused: false,
             retry_at: None,
             retry_pause: RETRY_PAUSE,
@@ -144,15 +163,18 @@ impl Activation {
             let work_in = self.work_in();
             if !self.queue.is_empty() || work_in == Some(Duration::ZERO) {
                 self.serve().boxed().await;
-                self.send_letters().boxed().await;
+                self.start_outgoing_work().boxed().await;
                 continue;
             }
-            let is_waiting = work_in.is_some() || !self.delivering.is_empty();
+            let is_waiting = work_in.is_some() || !self.delivering.is_empty() || !self.running_jobs.is_empty();
             let pause = work_in.unwrap_or(if self.is_crowded() && !is_waiting { Duration::ZERO } else { IDLE });
             if let Either::Left((Some(mail), _)) = select(self.inbox.next(), self.actors.ports.clock.sleep(pause)).await
             {
                 self.take(mail);
             } else if !is_waiting {
+                if let Err(error) = self.delete_if_due().boxed().await {
+                    tracing::debug!(%error, actor = %self.name, "the record of a removed actor stays for now");
+                }
                 self.settle_marker().boxed().await;
                 if self.try_sleep() {
                     return;
@@ -165,6 +187,10 @@ impl Activation {
         match mail {
             Mail::Request(waiting) => self.queue.push_back(*waiting),
             Mail::Delivered { to, last, refusal } => self.end_delivery(to, last, refusal),
+            Mail::JobEnded { number, attempt, end } => {
+                self.running_jobs.remove(&number);
+                self.ended_jobs.insert(number, (attempt, end));
+            }
         }
     }
 
@@ -172,10 +198,12 @@ impl Activation {
     fn work_in(&self) -> Option<Duration> {
         let clock = &self.actors.ports.clock;
         let retry = self.retry_at.map(|at| at.saturating_sub(clock.now()));
-        let Some(stored) = &self.stored else { return retry };
-        let alarm = stored.head.alarm.as_ref().map(|alarm| self.time_until(alarm, clock.wall_ms()));
+        let ended = (!self.ended_jobs.is_empty()).then_some(Duration::ZERO);
+        let Some(stored) = &self.stored else { return retry.or(ended) };
+        let alarm = stored.head.alarm.as_ref().filter(|_| !self.is_paused);
+        let alarm = alarm.map(|alarm| self.time_until(alarm, clock.wall_ms()));
         let delivered = (!self.delivered.is_empty()).then_some(Duration::ZERO);
-        [retry, alarm.filter(|pause| *pause <= HORIZON), delivered].into_iter().flatten().min()
+        [retry, alarm.filter(|pause| *pause <= HORIZON), delivered, ended].into_iter().flatten().min()
     }
 
     /// Returns the time until an alarm rings, or is tried again after a failure.
@@ -185,7 +213,7 @@ impl Activation {
         Duration::from_millis(alarm.at_ms.saturating_sub(now_ms)).max(backoff.unwrap_or_default())
     }
 
-    /// Runs turns until the first requests of the queue are answered.
+    /// Runs turns until the first requests of the queue are answered or deferred.
     async fn serve(&mut self) {
         let mut bytes = 0;
         let has_room = |waiting: &&Waiting| {
@@ -199,12 +227,17 @@ impl Activation {
         let refusal = loop {
             let turn = self.turn(&mut requests).await;
             had_work |= self.stored.as_ref().is_some_and(|stored| stored.head.marker.is_some());
-            let Err(interruption) = turn else { return self.retry_pause = RETRY_PAUSE };
+            let Err(interruption) = turn else {
+                requests.into_iter().rev().for_each(|deferred| self.queue.push_front(deferred));
+                return self.retry_pause = RETRY_PAUSE;
+            };
             self.keep(None);
             requests.iter_mut().for_each(|waiting| waiting.request.mark_resent());
             match interruption {
                 // The host that has overtaken this one sees to the alarm and the letters.
-                Interruption::Overtaken if requests.is_empty() => return self.delivered.clear(),
+                Interruption::Overtaken if requests.is_empty() && self.ended_jobs.is_empty() => {
+                    return self.delivered.clear();
+                }
                 Interruption::Overtaken | Interruption::InDoubt if conflicts < CONFLICTS_MAX => {
                     let pause_ms = self.actors.random() % (CONFLICT_PAUSE_MS * u64::from(conflicts) + 1);
                     self.actors.ports.clock.sleep(Duration::from_millis(pause_ms)).await;
@@ -225,6 +258,9 @@ impl Activation {
         {
             self.retry_at = Some(self.actors.ports.clock.now() + self.retry_pause);
             self.retry_pause = RETRY_PAUSE_MAX.min(2 * self.retry_pause);
+        } else {
+            // The next host follows those jobs again.
+            self.ended_jobs.clear();
         }
         requests.into_iter().for_each(|waiting| waiting.answer(Err(refusal.clone())));
     }

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use shoal_actor::Head;
 use shoal_cluster::common::lock;
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_objects::objects::quota::{ACTOR_CODE, ACTORS};
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_types::{ObjectEntry, Result};
 
 use super::NamedActors;
-use super::code_records::{PIN_TIME, parse_record_name, records_prefix};
+use super::code_records::{PIN_TIME, parse_record_name, pin_id_of, record_of};
 
 /// The interval of the sweep that finds what a failed peer has left.
 pub(super) const SWEEP_EVERY: Duration = Duration::from_secs(3_600);
@@ -24,16 +25,14 @@ const PAUSE_FACTOR: u32 = 20;
 /// An unreachable member may have pinned a record that is younger than this.
 const UNSEEN_PIN_MS_MAX: u64 = 3_600_000;
 
-const PAGE: u32 = 200;
-
 /// The buckets whose code this peer is collecting, and whether each needs another round.
 #[derive(Default)]
 pub(super) struct CodeCollections(Mutex<BTreeMap<String, bool>>);
 
 impl NamedActors {
-    /// Schedules a collection for each bucket that has shipped code.
+    /// Schedules a collection for each bucket that has code.
     pub(super) async fn sweep_code(self: Arc<Self>) {
-        match self.jobs.list_system(ACTOR_CODE).await {
+        match self.jobs.list_system(SystemRecord::ActorCode.prefix()).await {
             Ok(records) => {
                 for (bucket, _) in records.iter().filter_map(|record| parse_record_name(&record.name)) {
                     self.collect_code_soon(bucket);
@@ -72,42 +71,42 @@ impl NamedActors {
     ///
     /// The order matters: it reads the ETags, then the pins, and then the heads.
     async fn collect_code(&self, bucket: &str) -> Result<bool> {
-        let mut records = self.jobs.list_system(&records_prefix(bucket)).await?;
+        let mut records = self.jobs.list_system(&format!("{}{bucket}/", SystemRecord::ActorCode.prefix())).await?;
+        let is_shipped =
+            |record: &ObjectEntry| parse_record_name(&record.name).is_some_and(|(_, is_shipped)| is_shipped);
+        if self.has_old_hosts() {
+            // Those give Python code to actors without pinning it.
+            records.retain(is_shipped);
+        }
         if !self.require_layout()?.everyone().into_iter().all(|member| self.is_live(member)) {
             let now_ms = self.time.expiry_ms();
             records.retain(|record| now_ms.saturating_sub(record.manifest.modified_ms) > UNSEEN_PIN_MS_MAX);
         }
-        let description_of = |record: &ObjectEntry| record.manifest.chunks.last().map(|chunk| chunk.id);
+        let description_of = |record: &ObjectEntry| match is_shipped(record) {
+            true => record.manifest.chunks.last().map(|chunk| chunk.id),
+            false => Some(pin_id_of(&record.name)),
+        };
         let descriptions: Vec<_> = records.iter().filter_map(description_of).collect();
         let unheld = self.gc.unheld(descriptions.clone()).await?;
         records.retain(|record| description_of(record).is_some_and(|chunk| unheld.contains(&chunk)));
         self.retain_unused(bucket, &mut records).await?;
         for record in records {
-            self.metadata.remove(&record.name, &PutCondition::IfMatch(record.manifest.etag).into(), true).await?;
+            self.metadata.remove(&record.name, &PutCondition::if_unchanged(&record.manifest).into(), true).await?;
         }
         Ok(unheld.len() < descriptions.len())
     }
 
     /// Reads the heads of a bucket until it has found a user of every record, or has read them all.
     async fn retain_unused(&self, bucket: &str, records: &mut Vec<ObjectEntry>) -> Result<()> {
-        let prefix = format!("{ACTORS}{bucket}/");
-        let mut after: Option<String> = None;
-        while !records.is_empty() {
-            let (heads, has_more) = self.metadata.list_system(&prefix, after.as_deref(), PAGE).await?;
-            after = heads.last().map(|entry| entry.name.to_string());
-            if has_more && after.is_none() {
-                return Err(self.not_ready("the list of actors is incomplete"));
-            }
-            for entry in heads {
-                let head = self.decode_head(entry.manifest).await?.head;
-                for code in head.shipped_code() {
-                    records.retain(|record| parse_record_name(&record.name) != Some((bucket, &code.record)));
-                }
-            }
-            if !has_more {
-                break;
-            }
+        if records.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        let visit = |_, head: Head| {
+            for used in head.code().filter_map(|code| record_of(bucket, code)) {
+                records.retain(|record| record.name != used);
+            }
+            !records.is_empty()
+        };
+        self.visit_heads(&format!("{bucket}/"), visit).await
     }
 }

@@ -1,4 +1,4 @@
-//! Stores the executables of shipped actors durably.
+//! Stores the executables of shipped actors durably, and protects any code from collection while an actor takes it.
 //!
 //! A code record lists the chunks that the program has already uploaded, followed by one chunk that describes them.
 
@@ -8,18 +8,20 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use futures::TryStreamExt;
-use shoal_actor::{ShippedCode, ShippedFiles};
+use shoal_actor::{ActorCode, ShippedCode, ShippedFiles};
 use shoal_cluster::common::lock;
 use shoal_messages::Shipment;
 use shoal_objects::chunks::temporary;
 use shoal_objects::gc::holds::Hold;
-use shoal_objects::objects::quota::ACTOR_CODE;
-use shoal_types::{Error, Etag, Format, Manifest, ObjectName, Result, units};
+use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
+use shoal_types::{ChunkId, Error, Etag, Format, Manifest, ObjectName, Result, units};
 
 use super::NamedActors;
+use super::records::{code_name, no_code};
 
-/// Separates the bucket from the id in the name of a record. The ids of Python code cannot contain it.
-const SEPARATOR: &str = "/rust-";
+/// Precedes the id in the name of a record. The ids of Python code cannot begin with it.
+const SHIPPED: &str = "rust-";
 
 /// The shortest life of a pin. Actors that take the same code meanwhile share one write of its record.
 pub(super) const PIN_TIME: Duration = Duration::from_secs(4);
@@ -83,15 +85,35 @@ impl NamedActors {
         let pin = Arc::new(hold);
         pins.retain(|_, pin| pin.strong_count() > 0);
         pins.insert(name, Arc::downgrade(&pin));
-        let shared = pin.clone();
-        let expiry = self.ports.clock.sleep(PIN_TIME);
-        self.spawn("actor code pin", async move {
-            expiry.await;
-            drop(shared);
-        });
+        self.hold_briefly(pin.clone());
         // The code may turn out to be unfit, so that no head ever names it.
         self.collect_code_soon(bucket);
         Ok(pin)
+    }
+
+    /// Like [`NamedActors::pin_code`], for a file of Python code. It gets a new time, because workers cache it by its ETag.
+    pub(super) async fn pin_program(&self, bucket: &str, id: &str) -> Result<Arc<Hold>> {
+        let name = code_name(bucket, id)?;
+        let mut pins = self.code_records.pins.lock().await;
+        if let Some(pin) = pins.get(&name).and_then(Weak::upgrade) {
+            return Ok(pin);
+        }
+        let pin = Arc::new(self.gc.holds.hold(vec![pin_id_of(&name)]));
+        let mut record = self.metadata.read(&name).await?.ok_or_else(|| no_code(bucket, id))?;
+        record.modified_ms = self.ports.clock.wall_ms().max(record.modified_ms + 1);
+        self.objects.name_if(&name, &record, PutCondition::Always).await?;
+        pins.retain(|_, pin| pin.strong_count() > 0);
+        pins.insert(name, Arc::downgrade(&pin));
+        self.hold_briefly(pin.clone());
+        Ok(pin)
+    }
+
+    pub(super) fn hold_briefly(&self, pin: Arc<Hold>) {
+        let expiry = self.ports.clock.sleep(PIN_TIME);
+        self.spawn("actor code pin", async move {
+            expiry.await;
+            drop(pin);
+        });
     }
 
     pub(super) async fn read_shipment(&self, bucket: &str, code: &ShippedCode) -> Result<Arc<Shipment>> {
@@ -128,14 +150,25 @@ fn missing(code: &ShippedCode) -> Error {
 }
 
 fn record_name(bucket: &str, code: &ShippedCode) -> Result<ObjectName> {
-    ObjectName::system(&format!("{}{}", records_prefix(bucket), code.record))
+    SystemRecord::ActorCode.name(format_args!("{bucket}/{SHIPPED}{}", code.record))
 }
 
-pub(super) fn records_prefix(bucket: &str) -> String {
-    format!("{ACTOR_CODE}{bucket}{SEPARATOR}")
+/// Returns the name of the record that has this code, unless it is part of a program.
+pub(super) fn record_of(bucket: &str, code: &ActorCode) -> Option<ObjectName> {
+    match code {
+        ActorCode::Program(program) => code_name(bucket, &program.file).ok(),
+        ActorCode::Shipped(code) => record_name(bucket, code).ok(),
+        ActorCode::Rust { .. } => None,
+    }
 }
 
-/// Returns the bucket and the id of a code record, or `None` for any other name.
-pub(super) fn parse_record_name(name: &ObjectName) -> Option<(&str, &str)> {
-    name.key().strip_prefix(ACTOR_CODE)?.split_once(SEPARATOR)
+/// Returns the bucket of a code record, and whether it is shipped code.
+pub(super) fn parse_record_name(name: &ObjectName) -> Option<(&str, bool)> {
+    let (bucket, id) = SystemRecord::of(name)?.1.split_once('/')?;
+    Some((bucket, id.starts_with(SHIPPED)))
+}
+
+/// The id that a pin of Python code holds. Such a record may have no chunk of its own.
+pub(super) fn pin_id_of(name: &ObjectName) -> ChunkId {
+    ChunkId::of(name.as_str().as_bytes())
 }

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use shoal_objects::objects::quota::ACTORS;
-use shoal_types::{BucketName, Caller, ObjectEntry, Result};
+use shoal_actor::{Activity, Holds};
+use shoal_objects::metadata::system_record::SystemRecord;
+use shoal_types::{Caller, ObjectEntry, ObjectName, Result};
 
 use super::NamedActors;
+use super::records::actor_of;
 
 const PAGE: u32 = 200;
 const READ_AT_ONCE: usize = 4;
@@ -41,6 +43,20 @@ pub struct NamedActorSummary {
     pub unsent_to: Vec<String>,
     /// The last failure of an alarm, or of a call between actors.
     pub failure: Option<String>,
+    /// The interval or the cron expression of a repeating alarm.
+    #[serde(default)]
+    pub schedule: Option<String>,
+    /// The jobs whose outcome it has not received yet.
+    #[serde(default)]
+    pub jobs: u64,
+    #[serde(default)]
+    pub dead_letters: u64,
+    /// Whether an operator or a restore has paused its alarm, its messages and its jobs.
+    #[serde(default)]
+    pub is_paused: bool,
+    /// The names of the keys under which those run. Only an admin sees them.
+    #[serde(default)]
+    pub keys: Vec<String>,
 }
 
 impl NamedActors {
@@ -51,14 +67,24 @@ impl NamedActors {
         prefix: &str,
         after: Option<&str>,
     ) -> Result<NamedActorPage> {
-        let after = after.map(|after| format!("{}/{ACTORS}{after}", BucketName::SYSTEM));
         let mut page = NamedActorPage::default();
         for prefix in caller.prefixes_to_list(prefix)?.into_iter().filter(|_| self.jobs.keeps_records()) {
-            let (entries, more) =
-                self.metadata.list_system(&format!("{ACTORS}{prefix}"), after.as_deref(), PAGE).await?;
-            let summaries: Vec<_> = entries.into_iter().map(|entry| self.summarize_named(entry)).collect();
-            page.actors.extend(stream::iter(summaries).buffered(READ_AT_ONCE).try_collect::<Vec<_>>().await?);
-            page.more = more || page.actors.len() >= PAGE as usize;
+            let prefix = format!("{}{prefix}", SystemRecord::ActorHead.prefix());
+            let mut after = after.map(|after| format!("{}{after}", SystemRecord::ActorHead.path()));
+            loop {
+                let (entries, more) = self.metadata.list_system(&prefix, after.as_deref(), PAGE).await?;
+                after = entries.last().map(|entry| entry.name.to_string());
+                let holds = if entries.is_empty() { Default::default() } else { self.current_holds().await? };
+                let summaries: Vec<_> =
+                    entries.into_iter().map(|it| self.summarize_named(it, caller, &holds)).collect();
+                let summaries: Vec<_> = stream::iter(summaries).buffered(READ_AT_ONCE).try_collect().await?;
+                page.actors.extend(summaries.into_iter().flatten());
+                page.more = more || page.actors.len() >= PAGE as usize;
+                // A client continues after the last name that it has got, so a page must not consist of removed actors.
+                if !more || !page.actors.is_empty() || after.is_none() {
+                    break;
+                }
+            }
             if page.more {
                 break;
             }
@@ -66,13 +92,25 @@ impl NamedActors {
         Ok(page)
     }
 
-    async fn summarize_named(&self, ObjectEntry { name, manifest, .. }: ObjectEntry) -> Result<NamedActorSummary> {
-        let (changed_ms, head) = (manifest.modified_ms, self.decode_head(manifest).await?.head);
+    /// Returns `None` for an actor that has removed itself, and has nothing left to send.
+    async fn summarize_named(
+        &self,
+        entry: ObjectEntry,
+        caller: &Caller,
+        holds: &Holds,
+    ) -> Result<Option<NamedActorSummary>> {
+        let name = ObjectName::new(actor_of(&entry.name))?;
+        let (changed_ms, head) = (entry.manifest.modified_ms, self.decode_head(entry.manifest).await?.head);
+        if head.deletion_ms().is_some() {
+            return Ok(None);
+        }
         let mut seen = BTreeSet::new();
         let receivers = head.outbox.iter().map(|queued| &queued.letter.to).filter(|to| seen.insert(*to));
         let unsent_to = receivers.take(LISTED_RECEIVERS_MAX).map(ToString::to_string).collect();
-        Ok(NamedActorSummary {
-            name: name.key().strip_prefix(ACTORS).unwrap_or_default().to_owned(),
+        let keys = head.work_owners().filter_map(Caller::key).filter(|_| caller.is_admin());
+        let keys: BTreeSet<String> = keys.map(|key| key.name.to_string()).collect();
+        Ok(Some(NamedActorSummary {
+            name: name.to_string(),
             is_rust: head.class.code.is_rust(),
             build: head.class.code.shipped().map(|code| code.build.clone()),
             class: head.class.name,
@@ -82,6 +120,11 @@ impl NamedActors {
             unsent: head.outbox.len() as u64,
             unsent_to,
             failure: head.failure,
-        })
+            schedule: head.extension.schedule.map(|schedule| schedule.to_string()),
+            jobs: head.extension.jobs.len() as u64,
+            dead_letters: head.extension.dead_letters.entries.len() as u64,
+            is_paused: holds.blocks(&name, Activity::BackgroundWork),
+            keys: keys.into_iter().collect(),
+        }))
     }
 }

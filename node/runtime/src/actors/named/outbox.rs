@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use shoal_actor::{Creation, Delivery, Head, SenderId, Turn};
-use shoal_types::{Caller, ObjectName, Result};
+use shoal_actor::{Activity, Creation, Delivery, Head, SenderId, Turn};
+use shoal_types::{Caller, Error, ObjectName, Result};
 
 use super::activation::{Activation, Mail, RETRY_PAUSE, RETRY_PAUSE_MAX, Waiting};
 use super::backoff::Backoff;
@@ -16,6 +16,19 @@ use super::{ActorRequest, ActorWork, Refusal, unreadable};
 
 /// The actors to which one sends at the same time.
 const DELIVERIES_MAX: usize = 16;
+
+/// What a receiver has done with the letters up to the number `last`.
+pub(super) enum DeliveryEnd {
+    /// `held_back` tells why it has not taken the next one.
+    Taken {
+        last: u64,
+        held_back: Option<Error>,
+    },
+    Refused {
+        last: u64,
+        error: Error,
+    },
+}
 
 /// Returns the request with the next letters of `from` for `to`, and the number of the last of them.
 pub(super) fn next_delivery(head: &Head, from: &ObjectName, to: &ObjectName) -> Option<(ActorRequest, u64)> {
@@ -27,14 +40,32 @@ pub(super) fn next_delivery(head: &Head, from: &ObjectName, to: &ObjectName) -> 
 }
 
 impl Activation {
-    /// Starts deliveries of the letters in the outbox.
-    pub(super) async fn send_letters(&mut self) {
+    /// Starts the deliveries and the jobs in the outbox, unless the actor is paused.
+    pub(super) async fn start_outgoing_work(&mut self) {
+        self.is_stalled = false;
+        if self.stored.as_ref().is_some_and(|stored| stored.head.has_outgoing_work()) && !self.check_pause().await {
+            let has_letters = self.send_letters().await;
+            self.is_stalled = !self.start_jobs().await && !has_letters;
+        }
+    }
+
+    /// Returns whether the actor must do no background work now.
+    pub(super) async fn check_pause(&mut self) -> bool {
+        let is_held = self.actors.is_held(&self.name, Activity::BackgroundWork).await;
+        if is_held.is_err() {
+            self.retry_by(self.actors.ports.clock.now() + RETRY_PAUSE);
+        }
+        self.is_paused = is_held != Ok(false);
+        self.is_paused
+    }
+
+    /// Returns false if there are no letters, or their key has ended.
+    async fn send_letters(&mut self) -> bool {
         let Some(head) = self.stored.as_ref().map(|stored| &stored.head).filter(|head| !head.outbox.is_empty()) else {
-            return;
+            return false;
         };
-        self.is_paused = matches!(self.ending_of(&head.owner).await, Ok(Some(_)));
-        if self.is_paused {
-            return;
+        if matches!(self.ending_of(&head.owner).await, Ok(Some(_))) {
+            return false;
         }
         self.held.retain(|_, held| head.outbox.binary_search_by_key(&held.subject, |queued| queued.number).is_ok());
         let now = self.actors.ports.clock.now();
@@ -61,6 +92,7 @@ impl Activation {
         if let Some(at) = next_try.filter(|_| !self.is_crowded()) {
             self.retry_by(at);
         }
+        true
     }
 
     /// Takes the result of a delivery that has ended with the letter `last`.
@@ -68,13 +100,16 @@ impl Activation {
         let now = self.actors.ports.clock.now();
         self.delivering.remove(&to);
         let delivered = match refusal {
-            None => (last, None),
-            Some(Refusal::Rejected(error)) => (last, Some(error)),
+            None => DeliveryEnd::Taken { last, held_back: None },
+            Some(Refusal::Rejected(error)) => DeliveryEnd::Refused { last, error },
             Some(Refusal::Unreadable(letter)) => {
                 let earlier = self.held.get(&to).copied();
                 self.held.insert(to.clone(), Backoff::after_failure(earlier, letter.number, now, RETRY_PAUSE_MAX));
                 let is_new = earlier.is_none_or(|earlier| earlier.subject != letter.number);
-                (letter.number.saturating_sub(1), is_new.then(|| unreadable(&letter)))
+                DeliveryEnd::Taken {
+                    last: letter.number.saturating_sub(1),
+                    held_back: is_new.then(|| unreadable(&letter)),
+                }
             }
             Some(refusal) => {
                 tracing::debug!(?refusal, actor = %to, "letters for an actor must wait");
@@ -92,13 +127,19 @@ impl Activation {
     pub(super) async fn add_letters(&self, turn: &mut Turn, requests: &[Waiting]) -> Result<()> {
         let deliveries = requests.iter().filter_map(|waiting| match &waiting.request.work {
             ActorWork::Letters(delivery) => Some((delivery, &waiting.caller)),
-            ActorWork::Calls(_) | ActorWork::ReplaceCode | ActorWork::DropLetters { .. } => None,
+            ActorWork::Calls(_)
+            | ActorWork::ReplaceCode
+            | ActorWork::DropLetters { .. }
+            | ActorWork::DeadLetters { .. }
+            | ActorWork::Adopt { .. } => None,
         });
         let deliveries: Vec<(&Delivery, &Caller)> = deliveries.collect();
         let surplus = turn.head().surplus_senders(2 * deliveries.len());
         let firsts = try_join_all(surplus.iter().map(|(sender, _)| self.first_letter_of(sender))).await?;
+        // A backup may have read a sender before that dropped its letters.
+        let may_forget = !surplus.is_empty() && self.actors.is_held(&self.name, Activity::Letters).await == Ok(false);
         for ((sender, last), first) in surplus.iter().zip(firsts) {
-            if first.is_none_or(|first| first > *last) {
+            if may_forget && first.is_none_or(|first| first > *last) {
                 turn.forget_sender(sender);
             }
         }
@@ -117,7 +158,7 @@ impl Activation {
     }
 
     /// The number of the oldest letter that a sender still has for this actor.
-    async fn first_letter_of(&self, (name, id): &SenderId) -> Result<Option<u64>> {
+    pub(super) async fn first_letter_of(&self, (name, id): &SenderId) -> Result<Option<u64>> {
         let sender = self.actors.read_head(name).await?;
         Ok(sender.filter(|stored| stored.head.id == *id).and_then(|stored| stored.head.first_letter_for(&self.name)))
     }

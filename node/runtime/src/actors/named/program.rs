@@ -5,12 +5,16 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use shoal_actor::{ActorClass, ActorProgram, AlarmChange, Effects, Input, Letter, Outcome, RUN_SLICE, check_name};
+use shoal_actor::{
+    ActorClass, ActorProgram, AlarmChange, Effects, Input, JobRequest, JobSpec, Letter, Outcome, RUN_REPLY_BYTES,
+    RUN_SLICE, Schedule, check_name,
+};
 use shoal_messages::{decode_parts, encode_parts, parts_length};
 use shoal_ports::{AnswerEnd, Program};
-use shoal_types::{Error, JobId, ProgramFile, ProgramLimits, Result};
+use shoal_types::{Error, ErrorCode, JobId, ProgramFile, ProgramLimits, Result};
 
 use super::{NamedActors, TurnInput, TurnOutput};
+use crate::actors::error_kind::error_kind;
 use crate::jobs::worker::io::WorkerIo;
 
 /// The name of the stored code in the folder of the process.
@@ -28,11 +32,17 @@ struct TurnHead<'a> {
     now_ms: u64,
     /// The process begins no further call after this time, or after an unreadable message.
     slice_ms: u128,
+    /// It also begins none after replies of so many bytes.
+    reply_bytes: usize,
+    /// The time for which the alarm among the calls was set.
+    alarm_ms: Option<u64>,
+    /// The positions of the calls that become dead letters if they fail.
+    unattended: Vec<usize>,
     /// Each with its id and its kind.
     calls: Vec<(&'a str, &'static str)>,
 }
 
-/// The values are the state, and for each call its reply and those of its letters.
+/// The values are the state, and for each call its reply, those of its letters and those of its jobs.
 #[derive(Deserialize)]
 struct AnswerHead {
     calls: Vec<CallView>,
@@ -45,9 +55,24 @@ struct CallView {
     letters: Vec<LetterView>,
     sets_alarm: bool,
     alarm_ms: Option<u64>,
-    /// Code that a client of 0.5.0 has stored does not report it.
+    /// Code that a client of 0.5.0 has stored reports none of the following.
     #[serde(default)]
     is_unreadable: bool,
+    has_changed_state: Option<bool>,
+    schedule: Option<Schedule>,
+    /// The values of each are its tag, and its function if it has one.
+    #[serde(default)]
+    jobs: Vec<JobView>,
+    #[serde(default)]
+    removes_actor: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+enum JobView {
+    Sql { text: String, params: Option<String> },
+    Script { text: String },
+    Function,
 }
 
 #[derive(Deserialize)]
@@ -97,22 +122,44 @@ impl NamedActors {
 }
 
 fn encode_turn(turn: &TurnInput) -> Result<Bytes> {
-    let (mut calls, mut values) = (Vec::new(), Vec::from_iter(turn.state.as_deref()));
-    for call in &turn.calls {
+    let mut head = TurnHead {
+        name: turn.name.as_str(),
+        class: &turn.class.name,
+        has_state: turn.state.is_some(),
+        now_ms: turn.now_ms,
+        slice_ms: RUN_SLICE.as_millis(),
+        reply_bytes: RUN_REPLY_BYTES,
+        alarm_ms: None,
+        unattended: Vec::new(),
+        calls: Vec::new(),
+    };
+    let mut values = Vec::from_iter(turn.state.iter().map(|state| state.bytes.clone()));
+    for (at, call) in turn.calls.iter().enumerate() {
         let (kind, value) = match &call.input {
-            Input::Construct(arguments) => ("construct", &arguments[..]),
-            Input::Message(message) => ("message", &message[..]),
-            Input::Alarm => ("alarm", &[][..]),
+            Input::Construct(arguments) => ("construct", arguments.clone()),
+            Input::Message(message) => ("message", message.clone()),
+            Input::Alarm { at_ms } => {
+                head.alarm_ms = Some(*at_ms);
+                ("alarm", Bytes::new())
+            }
+            Input::JobOutcome { tag, result } => ("outcome", encode_outcome(tag, result)?),
+            Input::Function(function) => ("function", function.clone()),
         };
-        calls.push((call.id.as_str(), kind));
+        head.calls.push((call.id.as_str(), kind));
+        head.unattended.extend(call.is_unattended.then_some(at));
         values.push(value);
     }
-    let (name, class) = (turn.name.as_str(), &turn.class.name);
-    let slice_ms = RUN_SLICE.as_millis();
-    encode_parts(
-        &TurnHead { name, class, has_state: turn.state.is_some(), now_ms: turn.now_ms, slice_ms, calls },
-        values,
-    )
+    encode_parts(&head, values.iter().map(|value| &value[..]))
+}
+
+/// The error as JSON, followed by the tag and the frames of the answer.
+fn encode_outcome(tag: &Bytes, result: &Result<Vec<Bytes>>) -> Result<Bytes> {
+    let error = result.as_ref().err().map(|error| {
+        let error = &error.clone().for_users();
+        let code = error.code().map(ErrorCode::as_str);
+        serde_json::json!({ "kind": error_kind(error), "message": error.to_string(), "hint": error.hint(), "code": code })
+    });
+    encode_parts(&error, std::iter::once(tag).chain(result.iter().flatten()).map(|value| &value[..]))
 }
 
 fn answer_end() -> AnswerEnd {
@@ -129,14 +176,16 @@ fn decode_answer(answer: Bytes, sender: &ActorClass) -> Result<TurnOutput> {
     let (AnswerHead { calls }, values) = decode_parts(answer)?;
     let mut values = values.into_iter();
     let mut next = || values.next().ok_or_else(|| Error::invalid("the answer of an actor's process lacks a value", ""));
-    let (state, mut outcomes) = (next()?, Vec::new());
-    for CallView { failure, letters, sets_alarm, alarm_ms, is_unreadable } in calls {
-        let alarm = match alarm_ms {
-            _ if !sets_alarm => AlarmChange::Keep,
-            Some(at_ms) => AlarmChange::Set { at_ms },
-            None => AlarmChange::Cancel,
+    let (state, mut outcomes) = (next()?.into(), Vec::new());
+    for call in calls {
+        let CallView { failure, letters, is_unreadable, has_changed_state, jobs, removes_actor, .. } = call;
+        let alarm = match (call.schedule, call.alarm_ms) {
+            _ if !call.sets_alarm => AlarmChange::Keep,
+            (Some(schedule), _) => AlarmChange::Repeat(schedule),
+            (None, Some(at_ms)) => AlarmChange::Set { at_ms },
+            (None, None) => AlarmChange::Cancel,
         };
-        let (reply, mut effects) = (Ok(next()?), Effects { letters: Vec::new(), alarm });
+        let (reply, mut effects) = (Ok(next()?), Effects { alarm, removes_actor, ..Effects::default() });
         for LetterView { to, class, has_arguments } in letters {
             let (class, arguments) = (ActorClass { name: class, ..sender.clone() }, has_arguments.then(&mut next));
             effects.letters.push(Letter {
@@ -146,7 +195,16 @@ fn decode_answer(answer: Bytes, sender: &ActorClass) -> Result<TurnOutput> {
                 message: next()?,
             });
         }
-        outcomes.push(Outcome { reply, failure, effects, is_unreadable });
+        for job in jobs {
+            let tag = next()?;
+            let spec = match job {
+                JobView::Sql { text, params } => JobSpec::Sql { text, params },
+                JobView::Script { text } => JobSpec::Script(text),
+                JobView::Function => JobSpec::Function(next()?),
+            };
+            effects.jobs.push(JobRequest { spec, tag });
+        }
+        outcomes.push(Outcome { reply, failure, effects, is_unreadable, has_changed_state });
     }
     Ok(TurnOutput { state, outcomes })
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, select};
+use shoal_actor::Activity;
 use shoal_cluster::common::lock;
 use shoal_messages::FlowKind;
 use shoal_placement::roles;
@@ -40,9 +41,17 @@ impl NamedActors {
         })
     }
 
+    /// Neither the letters nor their acknowledgement pass while a backup reads the actors.
+    ///
     /// An actor's letters start other actors, so the type of this future must be named.
     pub(super) fn route_letters(self: Arc<Self>, asked: Asked) -> BoxFuture<'static, HostAnswer> {
-        Box::pin(async move { self.route(asked).await })
+        Box::pin(async move {
+            let receiver = asked.0.name.clone();
+            self.await_release(&receiver, Activity::Letters).await;
+            let answer = self.route(asked).await;
+            self.await_release(&receiver, Activity::Letters).await;
+            answer
+        })
     }
 
     pub(super) async fn route(self: &Arc<Self>, mut asked: Asked) -> HostAnswer {

@@ -3,9 +3,8 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::future::{Either, select};
-use shoal_actor::{ActorClass, ActorCode, Budget, Call, Head, Outcome, Progress, RUN_SLICE, Turn};
+use shoal_actor::{ActorClass, ActorCode, Budget, Call, Head, Outcome, Progress, RUN_SLICE, State, Turn};
 use shoal_types::{Error, ErrorClass, Fitness, Result};
 
 use super::activation::Activation;
@@ -61,9 +60,9 @@ impl Activation {
     }
 
     /// Returns the state of a Rust actor as the code of `class` writes it.
-    pub(super) async fn upgrade(&self, head: &Head, class: &ActorClass) -> Result<Bytes, Refusal> {
+    pub(super) async fn upgrade(&self, head: &Head, class: &ActorClass) -> Result<State, Refusal> {
         let reader = ActorClass { name: class.name.clone(), code: class.code.with_version_of(&head.class.code) };
-        Ok(self.load(&reader, Some(head.state.clone())).await?.state)
+        Ok(self.load(&reader, Some(head.stored_state())).await?.state)
     }
 
     /// Runs the calls together. If that fails, it runs the rest one by one, and one that fails again changes nothing.
@@ -71,7 +70,7 @@ impl Activation {
         &self,
         turn: &Turn,
         class: &ActorClass,
-        mut state: Option<Bytes>,
+        mut state: Option<State>,
     ) -> Result<TurnOutput, Refusal> {
         if turn.calls().is_empty() {
             return self.load(class, state).await;
@@ -101,7 +100,7 @@ impl Activation {
     }
 
     /// Has the code read a state and write it again. If it cannot, no call is to blame.
-    async fn load(&self, class: &ActorClass, state: Option<Bytes>) -> Result<TurnOutput, Refusal> {
+    async fn load(&self, class: &ActorClass, state: Option<State>) -> Result<TurnOutput, Refusal> {
         self.run_once(class, state, &[], LOADING_TIMEOUT).await?.map_err(Refusal::Unfit)
     }
 
@@ -109,7 +108,7 @@ impl Activation {
         &self,
         budget: Budget,
         class: &ActorClass,
-        state: Option<Bytes>,
+        state: Option<State>,
         calls: &[Call],
     ) -> Result<Result<(TurnOutput, Budget)>, Refusal> {
         let timeout = match &class.code {
@@ -119,7 +118,7 @@ impl Activation {
         // The last call of a run may begin at the end of its slice.
         let timeout = if calls.len() > 1 { timeout + RUN_SLICE } else { timeout };
         Ok(self.run_once(class, state, calls, timeout).await?.and_then(|output| {
-            let rest = budget.after(&self.name, &output.state, &output.outcomes)?;
+            let rest = budget.after(&self.name, &output.state.bytes, &output.outcomes)?;
             Ok((output, rest))
         }))
     }
@@ -128,7 +127,7 @@ impl Activation {
     async fn run_once(
         &self,
         class: &ActorClass,
-        state: Option<Bytes>,
+        state: Option<State>,
         calls: &[Call],
         timeout: Duration,
     ) -> Result<Result<TurnOutput>, Refusal> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_actor::{ActorClass, CodeSource, ShippedCode, Turn};
+use shoal_actor::{ActorClass, ActorCode, CodeSource, ShippedCode};
 use shoal_messages::Shipment;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, TaskIo};
@@ -46,8 +46,15 @@ impl NamedActors {
         runner.run_turn(shipment, turn, Arc::new(WorkerIo::new(self.jobs.clone()))).await
     }
 
-    /// Stores the shipped code of a request, if it has any. Keep the result until a head names that code.
+    /// Pins the code of a request, and stores it if it is shipped. Keep the result until a head names that code.
     pub(super) async fn pin_code_of(self: &Arc<Self>, request: &ActorRequest) -> Result<Option<Arc<Hold>>, Refusal> {
+        if let Some(ActorCode::Program(program)) = request.creation.as_ref().map(|creation| &creation.class.code) {
+            return match self.pin_program(request.name.bucket(), &program.file).await {
+                // The client then uploads it.
+                Err(error) if error.class() == ErrorClass::User => Err(Refusal::Rejected(error)),
+                pin => pin.map(Some).map_err(Refusal::Failed),
+            };
+        }
         let Some(code) = request.shipped_code() else { return Ok(None) };
         self.require_shipped_runner()?;
         self.pin_code(request.name.bucket(), code, request.files.as_deref()).await.map(Some).map_err(refusal_for)
@@ -82,10 +89,14 @@ impl Activation {
 
     fn newer_class<'a>(&self, request: &'a ActorRequest) -> Option<&'a ActorClass> {
         let offered = &request.creation.as_ref()?.class;
-        let stored = &self.stored.as_ref()?.head.class;
+        let stored = &self.stored.as_ref().filter(|stored| !stored.head.is_removed())?.head.class;
         let source = match request.work {
             ActorWork::Letters(_) => CodeSource::Letter,
-            ActorWork::Calls(_) | ActorWork::ReplaceCode | ActorWork::DropLetters { .. } => CodeSource::Program,
+            ActorWork::Calls(_)
+            | ActorWork::ReplaceCode
+            | ActorWork::DropLetters { .. }
+            | ActorWork::DeadLetters { .. }
+            | ActorWork::Adopt { .. } => CodeSource::Program,
         };
         if !offered.code.supersedes(&stored.code, source, self.actors.ports.clock.wall_ms()) {
             return None;
@@ -107,7 +118,7 @@ impl Activation {
             )),
             other => other,
         })?;
-        let mut turn = Turn::new(head, self.actors.ports.clock.wall_ms());
+        let mut turn = self.actors.begin_turn(&self.name, head);
         turn.replace_class(class);
         self.commit(turn.finish(state, Vec::new()).next, false).await?;
         self.actors.collect_code_soon(self.name.bucket());

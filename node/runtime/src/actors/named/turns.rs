@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use shoal_actor::{ActorClass, ActorCode, Creation, FinishedTurn, Head, Outcome, Turn, TurnRefusal};
-use shoal_types::{Error, ErrorClass};
+use shoal_actor::{Activity, ActorCode, Creation, FinishedTurn, Head, Outcome, Turn, TurnRefusal};
+use shoal_types::Error;
 
 use super::activation::{Activation, Waiting};
 use super::backoff::Backoff;
-use super::{ActorAnswer, ActorRequest, ActorWork, HostAnswer, Refusal, TurnOutput, no_actor};
+use super::outbox::DeliveryEnd;
+use super::{ActorAnswer, ActorWork, HostAnswer, Refusal, TurnOutput, no_actor};
 
 /// The longest pause before a failed alarm is tried again. It is within the waker's horizon, so the actor stays awake.
 const ALARM_PAUSE_MAX: Duration = Duration::from_secs(120);
@@ -34,26 +35,27 @@ impl From<Error> for Interruption {
 }
 
 impl Activation {
-    /// Answers the requests. Those that an interruption leaves are still there.
+    /// Answers the requests. Those that it defers, or that an interruption leaves, are still there.
     pub(super) async fn turn(&mut self, requests: &mut Vec<Waiting>) -> Result<(), Interruption> {
         // What is read after a request has come needs no second look.
-        let is_fresh = self.stored.is_none() || requests.iter().any(|it| self.mismatch(&it.request).is_some());
+        let is_fresh = self.is_vacant() || requests.iter().any(|it| self.mismatch(it).is_some());
         if is_fresh {
             self.keep(self.actors.read_head(&self.name).await?);
         }
-        while self.stored.is_none()
-            && let Some(at) = requests.iter().position(|waiting| waiting.request.creation.is_some())
+        self.mark_repeats(requests).await?;
+        while self.is_vacant()
+            && let Some(at) = requests.iter().position(|it| it.request.creation.is_some() && !it.is_for_removed)
         {
-            if let Some(failure) = self.create(&requests[at]).await? {
+            if let Some(failure) = Box::pin(self.create(&requests[at])).await? {
                 requests.remove(at).answer(failure);
             }
         }
         let mut at = 0;
-        while let Some(Waiting { request, .. }) = requests.get(at) {
-            let answer = match (self.mismatch(request), &request.work, request.creation.clone()) {
-                (Some(error), ..) => Err(Refusal::Rejected(error)),
-                (None, ActorWork::ReplaceCode, Some(creation)) => self.replace_code(creation.class).await?,
-                (None, ..) => {
+        while let Some(waiting) = requests.get(at) {
+            let answer = match (self.mismatch(waiting), &waiting.request.work) {
+                (Some(error), _) => Err(Refusal::Rejected(error)),
+                (None, ActorWork::ReplaceCode) => Box::pin(self.replace_code(waiting)).await?,
+                (None, _) => {
                     at += 1;
                     continue;
                 }
@@ -64,8 +66,10 @@ impl Activation {
         self.run_calls(requests, is_fresh).await
     }
 
-    fn mismatch(&self, request: &ActorRequest) -> Option<Error> {
-        let Some(stored) = &self.stored else { return Some(no_actor(&self.name)) };
+    fn mismatch(&self, Waiting { request, is_for_removed, .. }: &Waiting) -> Option<Error> {
+        let Some(stored) = self.stored.as_ref().filter(|stored| !stored.head.is_removed()) else {
+            return (!is_for_removed).then(|| no_actor(&self.name));
+        };
         let (class, language) = (&stored.head.class, |is_rust| if is_rust { "Rust" } else { "Python" });
         let is_rust = class.code.is_rust();
         (class.name != request.class || is_rust != request.is_rust).then(|| {
@@ -78,8 +82,15 @@ impl Activation {
     /// Returns the answer to the request if that has made no actor.
     async fn create(&mut self, waiting: &Waiting) -> Result<Option<HostAnswer>, Interruption> {
         let Some(Creation { class, arguments }) = waiting.request.creation.clone() else { return Ok(None) };
+        if self.actors.is_held(&self.name, Activity::Creation).await == Ok(true) {
+            let what = format!("'{}' cannot be created while a backup with actors is being restored", self.name);
+            let hint = "wait for it; after an interruption run shoal restore with --resume, or: shoal actor resume";
+            let refuse =
+                if matches!(waiting.request.work, ActorWork::Letters(_)) { Refusal::Busy } else { Refusal::Rejected };
+            return Ok(Some(Err(refuse(Error::invalid(what, hint)))));
+        }
         let _pin = match Box::pin(self.actors.pin_code_of(&waiting.request)).await {
-            Err(refusal @ Refusal::Unfit(_)) => return Ok(Some(Err(refusal))),
+            Err(refusal @ (Refusal::Rejected(_) | Refusal::Unfit(_))) => return Ok(Some(Err(refusal))),
             pin => pin?,
         };
         let class = match self.fit_class(&class).await {
@@ -90,9 +101,11 @@ impl Activation {
             Err(other) => return Err(other),
         };
         let now_ms = self.actors.ports.clock.wall_ms();
-        let mut turn =
-            Turn::new(&Head::new(self.actors.random(), class.clone(), waiting.caller.clone(), now_ms), now_ms);
-        turn.construct(arguments);
+        let new = Head::new(self.actors.random(), class.clone(), waiting.caller.clone(), now_ms);
+        // The record of a removed actor goes on, with what it has yet to send and the calls that it remembers.
+        let mut turn = self.actors.begin_turn(&self.name, self.stored.as_ref().map_or(&new, |removed| &removed.head));
+        turn.replace_class(class.clone());
+        turn.construct(arguments, &waiting.caller);
         let TurnOutput { state, outcomes } = self.run_code(&turn, &class, None).await?;
         if let [Outcome { reply, failure: Some(failure), .. }] = &outcomes[..] {
             return Ok(Some(match waiting.request.work {
@@ -100,134 +113,131 @@ impl Activation {
                 _ => Ok(ActorAnswer { version: None, digest: None, replies: vec![reply.clone()] }),
             }));
         }
+        if outcomes.iter().any(|outcome| outcome.effects.removes_actor) {
+            let error = Error::invalid("a constructor cannot remove its actor", "raise an exception instead");
+            return Ok(Some(Err(Refusal::Rejected(error))));
+        }
         self.commit(turn.finish(state, outcomes).next, true).await.map(|()| None)
     }
 
     /// New code counts only if it can read the state.
-    async fn replace_code(&mut self, class: ActorClass) -> Result<HostAnswer, Interruption> {
-        let class = match self.fit_class(&class).await {
+    async fn replace_code(&mut self, Waiting { request, .. }: &Waiting) -> Result<HostAnswer, Interruption> {
+        let Some(Creation { class, .. }) = &request.creation else { return Ok(Ok(self.answer(false, Vec::new()))) };
+        let _pin = match self.actors.pin_code_of(request).await {
+            Err(refusal @ (Refusal::Rejected(_) | Refusal::Unfit(_))) => return Ok(Err(refusal)),
+            pin => pin?,
+        };
+        let class = match self.fit_class(class).await {
             Err(Interruption::Refused(refusal @ (Refusal::Rejected(_) | Refusal::Unfit(_)))) => {
                 return Ok(Err(refusal));
             }
             other => other?,
         };
         let Some(stored) = &self.stored else { return Err(Interruption::Overtaken) };
-        let mut turn = Turn::new(&stored.head, self.actors.ports.clock.wall_ms());
+        let mut turn = self.actors.begin_turn(&self.name, &stored.head);
         turn.replace_class(class.clone());
-        match self.run_code(&turn, &class, Some(stored.head.state.clone())).await {
+        match self.run_code(&turn, &class, Some(stored.head.stored_state())).await {
             Ok(TurnOutput { state, outcomes }) => self.commit(turn.finish(state, outcomes).next, false).await?,
             Err(refusal @ Refusal::Unfit(_)) => return Ok(Err(refusal)),
             Err(other) => return Err(other.into()),
         }
+        self.actors.collect_code_soon(self.name.bucket());
         Ok(Ok(self.answer(true, Vec::new())))
     }
 
     async fn run_calls(&mut self, requests: &mut Vec<Waiting>, is_fresh: bool) -> Result<(), Interruption> {
         let Some(stored_class) = self.stored.as_ref().map(|stored| stored.head.class.clone()) else {
             self.delivered.clear();
+            self.ended_jobs.clear();
             return Ok(());
         };
         let class = self.fit_class(&stored_class).await?;
+        let Some(stored) = &self.stored else { return Ok(()) };
+        let mut turn = self.actors.begin_turn(&self.name, &stored.head);
+        self.fill_turn(&mut turn, requests).await?;
         let Some(head) = self.stored.as_ref().map(|stored| &stored.head) else { return Ok(()) };
-        let now_ms = self.actors.ports.clock.wall_ms();
-        let mut turn = Turn::new(head, now_ms);
-        if let Some(alarm) = head.alarm.as_ref().filter(|alarm| self.time_until(alarm, now_ms).is_zero()) {
-            turn.ring(self.ending_of(&alarm.owner).await?.as_deref());
-        }
-        self.delivered.iter().for_each(|(to, (last, refusal))| turn.delivered(to, *last, refusal.as_ref()));
-        self.add_letters(&mut turn, requests).await?;
-        for Waiting { request, caller, .. } in requests.iter() {
-            match &request.work {
-                ActorWork::Calls(batch) => turn.add_batch(batch, caller),
-                ActorWork::DropLetters { to, last } => turn.delivered(to, *last, None),
-                ActorWork::Letters(_) | ActorWork::ReplaceCode => {}
-            }
-        }
         let TurnOutput { state, outcomes } = if turn.calls().is_empty() {
-            TurnOutput { state: head.state.clone(), outcomes: Vec::new() }
+            TurnOutput { state: head.stored_state(), outcomes: Vec::new() }
         } else {
-            let state = if class == stored_class { head.state.clone() } else { self.upgrade(head, &class).await? };
+            let state = if class == stored_class { head.stored_state() } else { self.upgrade(head, &class).await? };
             turn.replace_class(class.clone());
             self.run_code(&turn, &class, Some(state)).await?
         };
-        let FinishedTurn { next, replies, unreadable, failed_alarm_ms } = turn.finish(state, outcomes);
-        if let Some(at_ms) = failed_alarm_ms {
+        let mut finished = turn.finish(state, outcomes);
+        if let Some(at_ms) = finished.failed_alarm_ms {
             let now = self.actors.ports.clock.now();
             self.failed_alarm = Some(Backoff::after_failure(self.failed_alarm, at_ms, now, ALARM_PAUSE_MAX));
         }
-        self.commit(next, is_fresh).await?;
+        self.commit(finished.next.take(), is_fresh).await?;
         self.delivered.clear();
-        let mut replies = replies.into_iter();
-        for waiting in requests.drain(..) {
-            if let ActorWork::Letters(delivery) = &waiting.request.work
-                && let Some(letter) = unreadable.get(&delivery.sender)
-            {
-                waiting.answer(Err(Refusal::Unreadable(letter.clone())));
-                continue;
+        self.ended_jobs.clear();
+        self.answer_requests(requests, finished);
+        Ok(())
+    }
+
+    /// Adds all that is due to a turn. The calls of clients come last, because only those are deferred for their size.
+    async fn fill_turn(&mut self, turn: &mut Turn, requests: &[Waiting]) -> Result<(), Error> {
+        for Waiting { request, caller, .. } in requests {
+            match &request.work {
+                ActorWork::Adopt { from } => turn.adopt(from, caller),
+                ActorWork::DropLetters { to, last } => turn.delivered(to, *last, None),
+                ActorWork::Calls(_)
+                | ActorWork::Letters(_)
+                | ActorWork::DeadLetters { .. }
+                | ActorWork::ReplaceCode => {}
             }
-            let replies = matches!(waiting.request.work, ActorWork::Calls(_)).then(|| replies.next()).flatten();
-            let answer = match replies.transpose() {
-                Ok(replies) => Ok(self.answer(waiting.request.creation.is_some(), replies.unwrap_or_default())),
-                Err(refusal) => Err(self.explain(refusal)),
-            };
-            waiting.answer(answer);
+        }
+        let now_ms = self.actors.ports.clock.wall_ms();
+        let due = turn.head().alarm.clone().filter(|alarm| self.time_until(alarm, now_ms).is_zero());
+        self.is_paused = false;
+        if let Some(alarm) = due
+            && !self.check_pause().await
+        {
+            turn.ring(self.ending_of(&alarm.owner).await?.as_deref());
+        }
+        for (to, end) in &self.delivered {
+            match end {
+                DeliveryEnd::Taken { last, held_back } => turn.delivered(to, *last, held_back.as_ref()),
+                DeliveryEnd::Refused { last, error } => turn.refused(to, *last, error),
+            }
+        }
+        self.ended_jobs.iter().for_each(|(number, (attempt, end))| turn.end_job(*number, *attempt, end));
+        for Waiting { request, caller, .. } in requests {
+            if let ActorWork::DeadLetters { ids, action } = &request.work {
+                turn.resolve_dead_letters(ids, *action, caller);
+            }
+        }
+        self.add_letters(turn, requests).await?;
+        for Waiting { request, caller, .. } in requests {
+            if let ActorWork::Calls(batch) = &request.work {
+                self.recall(turn, batch).await?;
+                turn.add_batch(batch, caller);
+            }
         }
         Ok(())
     }
 
-    /// Writes the next head. Without one, checks that the present one is still stored.
-    pub(super) async fn commit(&mut self, next: Option<Head>, is_fresh: bool) -> Result<(), Interruption> {
-        let Some(mut next) = next else {
-            return match &self.stored {
-                Some(stored) if !is_fresh && !self.actors.is_current(&self.name, stored).await? => {
-                    Err(Interruption::Overtaken)
+    /// Leaves only the deferred requests.
+    fn answer_requests(&self, requests: &mut Vec<Waiting>, finished: FinishedTurn) {
+        let mut replies = finished.replies.into_iter();
+        for waiting in std::mem::take(requests) {
+            let answer = match &waiting.request.work {
+                ActorWork::Letters(delivery) if finished.deferred.contains(&delivery.sender) => None,
+                ActorWork::Letters(delivery) if let Some(letter) = finished.unreadable.get(&delivery.sender) => {
+                    Some(Err(Refusal::Unreadable(letter.clone())))
                 }
-                _ => Ok(()),
+                ActorWork::Calls(_) => match replies.next().unwrap_or(Ok(Vec::new())) {
+                    Ok(replies) => Some(Ok(replies)),
+                    Err(refusal) => self.explain(refusal).map(Err),
+                },
+                _ => Some(Ok(Vec::new())),
             };
-        };
-        let earlier = next.marker;
-        if let Some(due_ms) = next.due_ms(true).filter(|due_ms| earlier.is_none_or(|it| it.due_ms > *due_ms)) {
-            next.marker = Some(self.actors.write_marker(&self.name, &next.class, due_ms).await?);
-        }
-        self.write(next).await
-    }
-
-    /// Before it sleeps, an actor keeps a marker only for its alarm.
-    pub(super) async fn settle_marker(&mut self) {
-        let Some(mut next) = self.stored.as_ref().map(|stored| stored.head.clone()) else { return };
-        let due_ms = next.due_ms(!self.is_paused);
-        if next.marker.map(|marker| marker.due_ms) == due_ms {
-            return;
-        }
-        next.version += 1;
-        next.marker = match due_ms {
-            Some(due_ms) => match self.actors.write_marker(&self.name, &next.class, due_ms).await {
-                Ok(marker) => Some(marker),
-                Err(_) => return,
-            },
-            None => None,
-        };
-        // The earlier marker is as safe, and wakes the actor again.
-        if self.write(next).await.is_err() {
-            self.keep(None);
-        }
-    }
-
-    async fn write(&mut self, next: Head) -> Result<(), Interruption> {
-        let earlier = self.stored.as_ref().and_then(|stored| stored.head.marker).filter(|it| next.marker != Some(*it));
-        match self.actors.write_head(&self.name, self.stored.as_ref(), next).await {
-            Ok(Some(stored)) => self.keep(Some(stored)),
-            Ok(None) => return Err(Interruption::Overtaken),
-            Err(error) if error.class() != ErrorClass::Retry && error.is_in_doubt() => {
-                return Err(Interruption::InDoubt);
+            let tells_digest = waiting.request.creation.is_some();
+            match answer {
+                Some(answer) => waiting.answer(answer.map(|replies| self.answer(tells_digest, replies))),
+                None => requests.push(waiting),
             }
-            Err(error) => return Err(error.into()),
         }
-        if let Some(earlier) = earlier {
-            let (actors, name) = (self.actors.clone(), self.name.clone());
-            self.actors.spawn("actor marker", async move { actors.remove_marker(&name, earlier).await });
-        }
-        Ok(())
     }
 
     fn answer(&self, tells_digest: bool, replies: shoal_actor::Replies) -> ActorAnswer {
@@ -240,10 +250,12 @@ impl Activation {
         ActorAnswer { version: head.map(|head| head.version), digest, replies }
     }
 
-    fn explain(&self, refusal: TurnRefusal) -> Refusal {
+    /// Returns `None` for a batch that stays with this host.
+    fn explain(&self, refusal: TurnRefusal) -> Option<Refusal> {
         let (name, full) =
             (&self.name, |what| Refusal::Busy(self.actors.not_ready(&format!("'{}' {what}", self.name))));
-        match refusal {
+        Some(match refusal {
+            TurnRefusal::Deferred => return None,
             TurnRefusal::Forgotten => Refusal::Rejected(Error::unknown_outcome(
                 format!(
                     "the call has taken so long that '{name}' has forgotten its caller, or that actor was made anew"
@@ -252,6 +264,6 @@ impl Activation {
             )),
             TurnRefusal::OutboxFull => full("has too many calls to send; see: shoal actor ls"),
             TurnRefusal::RepliesFull => full("keeps too many results for other callers"),
-        }
+        })
     }
 }

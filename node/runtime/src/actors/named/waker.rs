@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use futures::future::select;
 use futures::{StreamExt, stream};
+use shoal_actor::Activity;
 use shoal_cluster::common::background;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_types::{Caller, ObjectEntry, PeerId, Result};
 
 use super::code_collection::SWEEP_EVERY;
-use super::records::{MARKERS, read_marker};
+use super::records::read_marker;
 use super::{ActorRunner, NamedActors, Refusal};
 
 const SCAN_EVERY: Duration = Duration::from_secs(60);
@@ -23,6 +25,9 @@ const SETTLE: Duration = Duration::from_secs(1);
 
 /// A marker that its head does not name may be that of a write under way. After so long it is removed.
 const ORPHAN_AGE_MS: u64 = 3_600_000;
+
+/// The interval at which the reply archives of idle actors are removed.
+const EXPIRE_EVERY: Duration = Duration::from_secs(600);
 
 const PAGE: u32 = 200;
 const WOKEN_AT_ONCE: usize = 32;
@@ -38,6 +43,7 @@ impl NamedActors {
     async fn run_waker(self: Arc<Self>) {
         let (mut known, mut due, mut pause) = (Vec::new(), Duration::ZERO, SETTLE);
         let mut code_sweep_due = self.ports.clock.now() + SWEEP_EVERY;
+        let mut expiry_due = self.ports.clock.now() + EXPIRE_EVERY;
         loop {
             let (seen, now, live) = (self.members.version(), self.ports.clock.now(), self.incarnations());
             if std::mem::replace(&mut known, live) != known {
@@ -50,6 +56,15 @@ impl NamedActors {
             if now >= code_sweep_due && self.jobs.capabilities.has_engine() && self.jobs.is_sweeper() {
                 code_sweep_due = now + SWEEP_EVERY;
                 self.spawn("actor code sweep", self.clone().sweep_code());
+            }
+            if now >= expiry_due && self.jobs.is_sweeper() {
+                expiry_due = now + EXPIRE_EVERY;
+                let (metadata, now_ms) = (self.metadata.clone(), self.time.expiry_ms());
+                self.spawn("record expiry", async move {
+                    if let Err(error) = metadata.remove_aged_records(now_ms).await {
+                        tracing::debug!(%error, "expired records stay until the next sweep");
+                    }
+                });
             }
             let is_done = !self.jobs.is_sweeper()
                 || background::record_round(self.wake_due().await).is_ok_and(|are_awake| are_awake);
@@ -64,12 +79,13 @@ impl NamedActors {
     }
 
     /// Returns whether all that are due have found a host.
-    async fn wake_due(self: &Arc<Self>) -> Result<bool> {
+    pub(super) async fn wake_due(self: &Arc<Self>) -> Result<bool> {
         self.require_layout()?;
         let until_ms = self.ports.clock.wall_ms() + (HORIZON - SETTLE).as_millis() as u64;
         let (mut after, mut are_awake) = (None::<String>, true);
         loop {
-            let (mut page, has_more) = self.metadata.list_system(MARKERS, after.as_deref(), PAGE).await?;
+            let (mut page, has_more) =
+                self.metadata.list_system(SystemRecord::ActorMarker.prefix(), after.as_deref(), PAGE).await?;
             let listed = page.len();
             after = page.last().map(|entry| entry.name.to_string());
             page.retain(|entry| read_marker(entry).is_none_or(|(marker, _)| marker.due_ms <= until_ms));
@@ -90,6 +106,9 @@ impl NamedActors {
             && stored.is_none_or(|stored| stored.head.marker != Some(marker))
         {
             self.remove_marker(&request.name, marker).await;
+        }
+        if self.is_held(&request.name, Activity::BackgroundWork).await == Ok(true) {
+            return true;
         }
         if self.jobs.capabilities.peers_with(&request.capability(false)).is_empty()
             && !self.has_only_shipped_code(&request).await

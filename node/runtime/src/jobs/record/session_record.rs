@@ -10,13 +10,14 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_types::{Caller, Error, Etag, Format, Manifest, ObjectEntry, ObjectName, Result, wire};
 
 use crate::jobs::Jobs;
 use crate::jobs::record::{UNTIL, listed_expiry};
 
-const HEADS: &str = "sessions/";
-const PARTS: &str = "session-parts/";
+const HEADS: &str = SystemRecord::Session.prefix();
+const PARTS: &str = SystemRecord::SessionPart.prefix();
 
 /// The place of one session of one key. Its front end bounds what it stores there.
 #[doc(hidden)]

@@ -6,6 +6,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_ports::{ByteStream, FrameStream};
 use shoal_types::{Caller, Error, Format, JobId, ObjectName, Result};
 
@@ -13,7 +14,7 @@ use crate::jobs::Jobs;
 use crate::jobs::record::key_of;
 
 /// The folder of the answers. Their names begin with that of their record.
-pub(crate) const ANSWERS: &str = shoal_objects::objects::quota::ANSWERS;
+pub(crate) const ANSWERS: &str = SystemRecord::Answer.prefix();
 
 /// The longest answer that is kept in the record, in bytes.
 const INLINE_BYTES_MAX: usize = 16 << 10;

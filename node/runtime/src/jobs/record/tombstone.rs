@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_types::{Error, JobId, JobOptions, ObjectEntry, ObjectName, Result};
 
 use crate::jobs::Jobs;
@@ -15,7 +16,7 @@ use crate::jobs::record::title::without_url_secrets;
 use crate::jobs::record::{JobEnding, JobProgress, JobRecord, key_of, listed_expiry, name_of, title_of};
 
 /// The folder of the tombstones.
-const TOMBSTONES: &str = "requests/";
+const TOMBSTONES: &str = SystemRecord::JobTombstone.prefix();
 
 /// How long after its submission the request of a write is remembered.
 const REMEMBERED_MS: u64 = 366 * 24 * 3_600_000;

@@ -48,7 +48,11 @@ impl Jobs {
                 if !self.capabilities.has_engine() && matches!(owner.caller, Caller::Owner) =>
             {
                 let sql = String::from_utf8_lossy(&source.bytes).into_owned();
-                self.call_engine(Call::QuerySource { owner: owner.id, sql, options }).await
+                let without_engine = Error::invalid(
+                    "the pipeline reads a SQL query, and no live peer of this release has the query engine",
+                    "add a peer of the same release with: shoal up --invite; or read files with Sources::csv or Sources::json",
+                );
+                self.call_engine(Call::QuerySource { owner: owner.id, sql, options }, without_engine).await
             }
             JobWork::Source { source, .. }
                 if owner.task_front_end.is_some() && matches!(owner.caller, Caller::Owner) =>
@@ -65,16 +69,13 @@ impl Jobs {
     }
 
     /// Tries the peers with the engine in turn. The request id makes all tries one job.
-    async fn call_engine(&self, call: Call) -> Result<JobId> {
+    pub(super) async fn call_engine(&self, call: Call, without_engine: Error) -> Result<JobId> {
         let engines = || self.capabilities.peers_with(&Capability::engine());
         let deadline = self.ports.clock.now() + ENGINE_WAIT;
         while engines().is_empty() && self.ports.clock.now() < deadline {
             self.ports.clock.sleep(PAUSE_MIN).await;
         }
-        let mut failure = Error::invalid(
-            "the pipeline reads a SQL query, and no live peer of this release has the query engine",
-            "add a peer of the same release with: shoal up --invite; or read files with Sources::csv or Sources::json",
-        );
+        let mut failure = without_engine;
         for peer in engines().into_keys() {
             let reply = self.ports.transport.call(peer, call.encode()?, self.config.timing.call).await;
             match reply.and_then(|frame| Reply::decode(&frame)) {

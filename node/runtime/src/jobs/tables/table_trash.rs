@@ -9,6 +9,7 @@ use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::background;
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::objects::request::ContentOptions;
 use shoal_ports::TableCompute;
 use shoal_types::{Caller, Format, JobId, ObjectEntry, ObjectName, Reach, Result};
@@ -16,7 +17,7 @@ use shoal_types::{Caller, Format, JobId, ObjectEntry, ObjectName, Reach, Result}
 use crate::jobs::Jobs;
 
 /// The folder of the reminders.
-const REMINDERS: &str = "trash/";
+const REMINDERS: &str = SystemRecord::TrashReminder.prefix();
 
 /// A purge that still fails so long after it was due is left to the next `DROP` or `VACUUM`.
 const RETRY_MS_MAX: u64 = 7 * 86_400_000;

@@ -1,8 +1,9 @@
 //! The records of which `shoal backup` and `shoal restore` make backups.
 
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::objects::backup::{BackupPage, RecordClass};
 use shoal_ports::ByteStream;
-use shoal_types::{Error, NameValue, RegisterPlace, RegisterSpan, Result};
+use shoal_types::{Error, NameValue, ObjectName, RegisterPlace, RegisterSpan, Result};
 
 use super::Peer;
 
@@ -30,10 +31,27 @@ impl Peer {
     /// [`Error::Conflict`] if its name stands for something else.
     #[doc(hidden)]
     pub async fn restore_record(&self, body: ByteStream) -> Result<()> {
+        self.restore_record_with(body, false).await
+    }
+
+    /// Like [`Peer::restore_record`]. If the backup's keys are `left_behind`, the work of actors goes on without them.
+    #[doc(hidden)]
+    pub async fn restore_record_with(&self, body: ByteStream, left_behind: bool) -> Result<()> {
         self.caller.check_admin("restore a backup")?;
         let received = self.services.objects.receive_record(body).await?;
-        match (received.record.name_value()?, received.record.name().cloned()) {
-            (Some(NameValue::Live { .. }), Some(name)) => self.services.streams.restore(&name, received).await,
+        let (Some(value), Some(name)) = (received.record.name_value()?, received.record.name().cloned()) else {
+            return self.services.objects.restore_record(received).await;
+        };
+        match (SystemRecord::of(&name), &value, value.manifest()) {
+            (_, NameValue::Live { .. }, _) => self.services.streams.restore(&name, received).await,
+            (Some((SystemRecord::ActorHead, actor)), _, Some(manifest)) => {
+                self.services.named_actors.restore(&ObjectName::new(actor)?, manifest.clone(), left_behind).await
+            }
+            // Its name is a hash of its content.
+            (Some((SystemRecord::ActorCode, _)), ..) => match self.services.objects.restore_record(received).await {
+                Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(()),
+                outcome => outcome,
+            },
             _ => self.services.objects.restore_record(received).await,
         }
     }

@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use shoal_actor::{ActorCode, ActorProgram, check_name};
+use shoal_actor::{ActorCode, ActorProgram, DeadLetterAction, HoldChange, check_name};
 use shoal_ports::BoxFuture;
 use shoal_types::{BucketName, Error, Result};
 
 use super::Peer;
-use crate::actors::named::{ActorAnswer, ActorRequest, ActorRunner, ActorWork, NamedActorPage, ShippedActorRunner};
+use crate::actors::named::{
+    ActorAnswer, ActorRequest, ActorRunner, ActorWork, DeadLetterList, HoldReport, NamedActorPage, ShippedActorRunner,
+};
 
 /// The calls of one request, and the texts of a class.
 const REQUEST_BYTES_MAX: usize = 17 << 20;
@@ -96,6 +98,42 @@ impl Peer {
             let from = check_name(from)?;
             self.check_actor_rights("discard the calls of an actor", from.as_str())?;
             self.services.named_actors.discard_unreadable(&from, &check_name(to)?, &self.caller).await
+        }
+        .boxed()
+    }
+
+    /// Lists the messages that have failed at a named actor, or that it has sent to no such receiver.
+    pub fn dead_letters<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<DeadLetterList>> {
+        async move {
+            let name = check_name(name)?;
+            self.check_read(name.as_str())?;
+            self.services.named_actors.list_dead_letters(&name).await
+        }
+        .boxed()
+    }
+
+    /// Retries or drops the dead letters with these ids, and returns the number that it has found.
+    #[doc(hidden)]
+    pub fn resolve_dead_letters<'a>(
+        &'a self,
+        name: &'a str,
+        ids: Vec<u64>,
+        action: DeadLetterAction,
+    ) -> BoxFuture<'a, Result<u64>> {
+        async move {
+            let name = check_name(name)?;
+            self.check_actor_rights("retry or drop the dead letters of an actor", name.as_str())?;
+            self.services.named_actors.resolve_dead_letters(&name, ids, action, &self.caller).await
+        }
+        .boxed()
+    }
+
+    /// Places, renews or releases a hold on the background work of actors. A new one is in force once this returns.
+    #[doc(hidden)]
+    pub fn change_actor_holds(&self, change: HoldChange) -> BoxFuture<'_, Result<HoldReport>> {
+        async move {
+            self.caller.check_admin("pause or resume actors")?;
+            self.services.named_actors.change_holds(&change).await
         }
         .boxed()
     }

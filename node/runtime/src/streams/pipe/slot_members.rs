@@ -4,6 +4,7 @@ use bytes::BytesMut;
 use futures::TryStreamExt;
 use futures::lock::MutexGuard;
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_ports::Endpoint;
 use shoal_types::{Error, Etag, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, wire};
 
@@ -76,5 +77,5 @@ impl Streams {
 }
 
 fn list_name(slot: &str) -> Result<ObjectName> {
-    ObjectName::system(&format!("slots/{slot}"))
+    SystemRecord::ReplicationSlot.name(slot)
 }

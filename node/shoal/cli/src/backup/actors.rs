@@ -1,48 +1,22 @@
-//! Recognizes the records of named actors in a snapshot. See docs/design/actors.md.
+//! Reads the heads of named actors in a snapshot. See docs/design/actors.md.
 
 use bytes::{Bytes, BytesMut};
 use shoal_actor::Head;
 use shoal_gateway::Client;
-use shoal_runtime::BackupRecord;
-use shoal_types::{BucketName, ChunkId, NameValue, RegisterKey};
+use shoal_runtime::{BackupRecord, SystemRecord};
+use shoal_types::{ChunkId, NameValue, RegisterKey};
 
-use super::capture::ACTOR_CODE;
 use super::folder::BackupFolder;
 use super::persistently;
 use crate::failure::Failure;
 
-const HEADS: &str = "actors/";
-const MARKERS: &str = "actor-markers/";
-
-/// The kinds of record that belong to named actors.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ActorRecord<'a> {
-    /// The state of the actor with this name.
-    Head(&'a str),
-    PythonCode,
-    ShippedCode,
-    /// Makes the mesh wake an actor for its alarm or its unsent messages.
-    Marker,
-}
-
-impl<'a> ActorRecord<'a> {
-    pub(super) fn of(key: &'a RegisterKey) -> Option<Self> {
-        let RegisterKey::Object(name) = key else { return None };
-        if name.bucket() != BucketName::SYSTEM {
-            return None;
-        }
-        match name.key().strip_prefix(ACTOR_CODE) {
-            Some(file) if file.contains("/rust-") => Some(Self::ShippedCode),
-            Some(_) => Some(Self::PythonCode),
-            None if name.key().starts_with(MARKERS) => Some(Self::Marker),
-            None => name.key().strip_prefix(HEADS).map(Self::Head),
-        }
-    }
-}
-
 /// Returns the name of the actor whose head has this key.
 pub(super) fn actor_name(key: &RegisterKey) -> Option<&str> {
-    if let Some(ActorRecord::Head(name)) = ActorRecord::of(key) { Some(name) } else { None }
+    if let Some((SystemRecord::ActorHead, name)) = SystemRecord::of_key(key) { Some(name) } else { None }
+}
+
+pub(crate) fn has_actors(steps: &[Vec<BackupRecord>]) -> bool {
+    steps.iter().flatten().any(|record| actor_name(&record.key).is_some())
 }
 
 /// Whether the head in the mesh is a later state of the saved actor, and not another actor of the same name.
@@ -57,7 +31,7 @@ pub(super) async fn is_same_actor(
     Ok(present.zip(saved).is_some_and(|(present, saved)| present.id == saved.id))
 }
 
-/// Returns the actors whose alarm or unsent messages belong to a key, and so do not run in a mesh without it.
+/// Returns the actors whose alarm, unsent messages or jobs belong to a key.
 pub(crate) async fn actors_that_need_keys(
     folder: &BackupFolder,
     steps: &[Vec<BackupRecord>],
@@ -66,9 +40,7 @@ pub(crate) async fn actors_that_need_keys(
     for record in steps.iter().flatten() {
         let Some(name) = actor_name(&record.key) else { continue };
         let Some(head) = read_head(record, async |id| folder.read_chunk(id).await).await? else { continue };
-        let alarm_needs_key = head.alarm.is_some_and(|alarm| alarm.owner.key().is_some());
-        let messages_need_key = !head.outbox.is_empty() && head.owner.key().is_some();
-        if alarm_needs_key || messages_need_key {
+        if head.work_owners().any(|owner| owner.key().is_some()) {
             names.push(name.to_owned());
         }
     }
@@ -119,7 +91,7 @@ mod tests {
             inline: Some(content),
             reading: None,
         };
-        let key = RegisterKey::Object(ObjectName::system(&format!("{HEADS}{name}")).unwrap());
+        let key = RegisterKey::Object(SystemRecord::ActorHead.name(name).unwrap());
         BackupRecord { key, value: wire::encode(&NameValue::Object(manifest)).unwrap() }
     }
 

@@ -3,12 +3,18 @@
 //! A listing is no snapshot. But what two listings in a row agree on was all there at the moment between them. The
 //! tables and streams on which they differ are read once more, each before those that its rows come from.
 
+mod actors;
+mod joint_commits;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use shoal_gateway::Client;
-use shoal_runtime::{BackupRecord, RestoredStream};
-use shoal_types::{BucketName, Live, LiveKind, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterSpan, wire};
+use shoal_actor::HoldChange;
+use shoal_gateway::{Client, ClientError};
+use shoal_runtime::{BackupRecord, HoldReport, RestoredStream};
+use shoal_types::{
+    ChunkId, Error, ErrorCode, Live, LiveKind, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterSpan, wire,
+};
 
 use super::persistently;
 use crate::failure::Failure;
@@ -18,7 +24,6 @@ use crate::interrupt::say;
 const ROUNDS: u32 = 3;
 
 pub(super) const LOG: &str = "/_delta_log/";
-pub(super) const ACTOR_CODE: &str = "actor-code/";
 const LAST_CHECKPOINT: &str = "/_delta_log/_last_checkpoint";
 
 /// The values of names.
@@ -27,6 +32,15 @@ type Names = BTreeMap<String, Bytes>;
 /// Lists the registers of a mesh.
 pub(super) trait Registers {
     async fn list(&self, span: &RegisterSpan) -> Result<Vec<BackupRecord>, Failure>;
+
+    /// Whether the span has any record.
+    async fn has_any(&self, span: &RegisterSpan) -> Result<bool, Failure>;
+
+    /// Returns `None` if the mesh does not have the chunk.
+    async fn chunk(&self, id: ChunkId) -> Result<Option<Bytes>, Failure>;
+
+    /// Returns `None` if the peer's release has no holds.
+    async fn change_holds(&self, change: &HoldChange) -> Result<Option<HoldReport>, Failure>;
 }
 
 pub(super) struct MeshRegisters<'a> {
@@ -36,12 +50,37 @@ pub(super) struct MeshRegisters<'a> {
 
 impl Registers for MeshRegisters<'_> {
     async fn list(&self, span: &RegisterSpan) -> Result<Vec<BackupRecord>, Failure> {
+        self.list_pages(span, usize::MAX).await
+    }
+
+    async fn has_any(&self, span: &RegisterSpan) -> Result<bool, Failure> {
+        Ok(!self.list_pages(span, 1).await?.is_empty())
+    }
+
+    async fn chunk(&self, id: ChunkId) -> Result<Option<Bytes>, Failure> {
+        match persistently(|| self.client.chunk(id)).await {
+            Err(ClientError::Shoal(Error::ChunkLost { .. })) => Ok(None),
+            bytes => Ok(Some(bytes?)),
+        }
+    }
+
+    async fn change_holds(&self, change: &HoldChange) -> Result<Option<HoldReport>, Failure> {
+        match persistently(|| self.client.change_actor_holds(change)).await {
+            Err(ClientError::Shoal(error)) if error.is(ErrorCode::UnknownRoute) => Ok(None),
+            report => Ok(Some(report?)),
+        }
+    }
+}
+
+impl MeshRegisters<'_> {
+    /// Reads pages until it has `enough` records, or all of them.
+    async fn list_pages(&self, span: &RegisterSpan, enough: usize) -> Result<Vec<BackupRecord>, Failure> {
         let (mut records, mut after) = (Vec::new(), None);
         loop {
             let page = persistently(|| self.client.backup_page(span, after.as_ref(), self.with_secrets)).await?;
             records.extend(page.records);
             after = page.next;
-            if after.is_none() {
+            if after.is_none() || records.len() >= enough {
                 return Ok(records);
             }
         }
@@ -58,40 +97,7 @@ pub(super) enum Unit {
 
 /// All records of a mesh, in the order of their keys.
 pub(super) async fn capture(mesh: &impl Registers) -> Result<Vec<BackupRecord>, Failure> {
-    let mut names = list_names(mesh, "").await?;
-    for round in 1..=ROUNDS {
-        let earlier = std::mem::replace(&mut names, list_names(mesh, "").await?);
-        let (tables, mut changed, mut has_vanished) = (tables_of(&names), BTreeSet::new(), false);
-        for name in earlier.keys().chain(names.keys()).filter(|name| earlier.get(*name) != names.get(*name)) {
-            let stream = names.get(name).and_then(live_of).map(|_| Unit::Stream(name.clone()));
-            let unit = stream.or_else(|| table_of(name, &tables).map(|table| Unit::Table(table.into())));
-            has_vanished |= unit.is_none() && !names.contains_key(name);
-            changed.extend(unit);
-        }
-        drop(earlier);
-        for unit in inputs_first(&names, changed).into_iter().rev() {
-            let (Unit::Table(name) | Unit::Stream(name), is_table) = (&unit, matches!(unit, Unit::Table(_)));
-            let was_there = is_table || names.contains_key(name);
-            let is_there = match is_table {
-                true => read_table(mesh, name, &tables, &mut names).await?,
-                false => read_stream(mesh, name.clone(), &mut names).await?,
-            };
-            has_vanished |= !is_there;
-            if was_there && !is_there && round == ROUNDS {
-                say(format!(
-                    "warning: '{name}' was dropped or renamed just now, and may be missing from this snapshot"
-                ));
-            }
-        }
-        if !has_vanished {
-            break;
-        }
-    }
-    // An actor may have taken new code after the listing had passed the folder of code.
-    let actors = format!("{}/actors/", BucketName::SYSTEM);
-    if names.range(actors.clone()..).next().is_some_and(|(name, _)| name.starts_with(&actors)) {
-        names.extend(list_names(mesh, &format!("{}/{ACTOR_CODE}", BucketName::SYSTEM)).await?);
-    }
+    let names = actors::capture_with_actors(mesh).await?;
     let mut records = Vec::with_capacity(names.len());
     for (name, value) in names {
         records.push(BackupRecord { key: RegisterKey::Object(ObjectName::try_from(name)?), value });
@@ -99,6 +105,53 @@ pub(super) async fn capture(mesh: &impl Registers) -> Result<Vec<BackupRecord>, 
     records.extend(mesh.list(&RegisterSpan::all(RegisterKind::Version)).await?);
     records.extend(mesh.list(&RegisterSpan::all(RegisterKind::Bucket)).await?);
     Ok(records)
+}
+
+async fn capture_names(mesh: &impl Registers) -> Result<Names, Failure> {
+    let mut names = list_names(mesh, "").await?;
+    for round in 1..=ROUNDS {
+        let mut earlier = std::mem::replace(&mut names, list_names(mesh, "").await?);
+        let (tables, mut changed, mut has_vanished) = (tables_of(&names), BTreeSet::new(), false);
+        for name in earlier.keys().chain(names.keys()).filter(|name| earlier.get(*name) != names.get(*name)) {
+            let stream = names.get(name).and_then(live_of).map(|_| Unit::Stream(name.clone()));
+            let unit = stream.or_else(|| table_of(name, &tables).map(|table| Unit::Table(table.into())));
+            has_vanished |= unit.is_none() && !names.contains_key(name);
+            changed.extend(unit);
+        }
+        earlier.retain(|name, _| name.contains(LOG));
+        for unit in inputs_first(&names, changed).into_iter().rev() {
+            let (Unit::Table(name) | Unit::Stream(name)) = &unit;
+            let was_there = matches!(unit, Unit::Table(_)) || names.contains_key(name);
+            let is_there = read_unit(mesh, &unit, &tables, &mut names).await?;
+            has_vanished |= !is_there;
+            if was_there && !is_there && round == ROUNDS {
+                say(format!(
+                    "warning: '{name}' was dropped or renamed just now, and may be missing from this snapshot"
+                ));
+            }
+        }
+        let may_lack_tables = joint_commits::complete(mesh, earlier, &mut names).await?;
+        if may_lack_tables && round == ROUNDS {
+            say("warning: a transaction has created a table just now, which may be missing from this snapshot");
+        }
+        if !has_vanished && !may_lack_tables {
+            break;
+        }
+    }
+    Ok(names)
+}
+
+/// Reads the latest state of a table or a stream. Returns whether it is still there.
+async fn read_unit(
+    mesh: &impl Registers,
+    unit: &Unit,
+    tables: &BTreeSet<String>,
+    names: &mut Names,
+) -> Result<bool, Failure> {
+    match unit {
+        Unit::Table(folder) => read_table(mesh, folder, u64::MAX, tables, names).await,
+        Unit::Stream(name) => read_stream(mesh, name.clone(), names).await,
+    }
 }
 
 /// Returns whether the stream is still there.
@@ -112,10 +165,11 @@ async fn read_stream(mesh: &impl Registers, name: String, names: &mut Names) -> 
     Ok(is_there)
 }
 
-/// Reads the log for its last version, and then the files. Returns whether the table is still there.
+/// Reads the log for its last version up to `version_max`, and then the files. Returns whether the table is still there.
 async fn read_table(
     mesh: &impl Registers,
     folder: &str,
+    version_max: u64,
     tables: &BTreeSet<String>,
     names: &mut Names,
 ) -> Result<bool, Failure> {
@@ -126,6 +180,7 @@ async fn read_table(
     let mut earlier: Names = own.iter().filter_map(|name| names.remove_entry(name)).collect();
     for round in 1..=ROUNDS {
         let last = list_names(mesh, &log).await?.keys().filter_map(|name| version_of(name, &log)).max();
+        let last = last.map(|last| last.min(version_max));
         let mut files = list_names(mesh, &prefix).await?;
         files.retain(|name, value| is_own(name, value));
         // A drop or a vacuum may have taken files of that version.

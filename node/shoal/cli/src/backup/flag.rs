@@ -47,8 +47,8 @@ pub(crate) struct FoundFlags {
 }
 
 impl Activity {
-    /// Returns the path of a running command's flag, if there is one. Removes abandoned flags.
-    pub(crate) async fn running(self, folder: &BackupFolder) -> Result<Option<String>, Failure> {
+    /// Removes abandoned flags, and returns the path of a running command's flag if there is one.
+    pub(crate) async fn clear_abandoned_flags(self, folder: &BackupFolder) -> Result<Option<String>, Failure> {
         let found = self.find_flags(folder).await?;
         for file in &found.abandoned {
             folder.remove(file).await?;

@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
 use shoal_gateway::{Client, ClientError};
-use shoal_runtime::{BackupRecord, RecordClass};
+use shoal_runtime::{BackupRecord, RecordClass, SystemRecord};
 use shoal_types::{Error, RegisterKey, RegisterKind, RegisterSpan};
 
-use super::actors::{ActorRecord, actor_name, is_same_actor};
+use super::actors::{actor_name, has_actors, is_same_actor};
 use super::capture::{MeshRegisters, Registers, live_of};
 use super::folder::BackupFolder;
 use super::selection::is_at;
@@ -55,10 +55,10 @@ pub(crate) async fn skip_present(
     // Restored sinks go on writing, and restored actors create others. Any other new name means that this is no
     // interrupted restore.
     let planned: BTreeSet<&RegisterKey> = steps.iter().flatten().map(|record| &record.key).collect();
-    let is_foreign = |key: &&RegisterKey| match ActorRecord::of(key) {
-        Some(ActorRecord::Head(_)) if has_restored_actors => false,
-        Some(ActorRecord::Head(_)) | None => !planned.contains(key),
-        Some(ActorRecord::PythonCode | ActorRecord::ShippedCode | ActorRecord::Marker) => false,
+    let is_foreign = |key: &&RegisterKey| match SystemRecord::of_key(key) {
+        Some((SystemRecord::ActorHead, _)) if has_restored_actors => false,
+        Some((SystemRecord::ActorHead, _)) | None => !planned.contains(key),
+        Some(_) => false,
     };
     if !steps.iter().flatten().any(|record| record.name().is_some() && live_of(&record.value).is_some())
         && let Some(found) = present.keys().filter(is_in_the_way).find(is_foreign)
@@ -67,8 +67,8 @@ pub(crate) async fn skip_present(
             format!("'{found}' is not in the backup, so this is no interrupted restore, and nothing was restored");
         return Err(Failure::request(what, "restore a part beside it with --only NAME --as OTHER, or remove it first"));
     }
-    // Heads were checked above. The names of code and markers determine their content.
-    for record in steps.iter().flatten().filter(|record| ActorRecord::of(&record.key).is_none()) {
+    // Heads were checked above. The name of code determines its content.
+    for record in steps.iter().flatten().filter(|record| !is_of_actor(&record.key)) {
         match (present.get(&record.key).filter(|found| !found.continues(record)), RecordClass::of(&record.key)) {
             (Some(_), Some(RecordClass::Secret)) => {
                 let what = "the mesh has keys or credentials of its own, so nothing was restored";
@@ -84,6 +84,30 @@ pub(crate) async fn skip_present(
     }
     steps.iter_mut().for_each(|step| step.retain(|record| !present.contains_key(&record.key)));
     Ok(())
+}
+
+/// Drops the actors under a prefix that the mesh still has from a partial restore, and returns their names.
+pub(crate) async fn skip_living_actors(
+    client: &Client,
+    steps: &mut [Vec<BackupRecord>],
+    prefix: &str,
+) -> Result<Vec<String>, Failure> {
+    if !has_actors(steps) {
+        return Ok(Vec::new());
+    }
+    let span = RegisterSpan::under(RegisterKind::Object, &format!("{}{prefix}", SystemRecord::ActorHead.path()));
+    let living = MeshRegisters { client, with_secrets: false }.list(&span).await?;
+    let living: BTreeSet<RegisterKey> = living.into_iter().map(|record| record.key).collect();
+    let mut names = Vec::new();
+    for step in steps {
+        let skipped = step.extract_if(.., |record| living.contains(&record.key));
+        names.extend(skipped.filter_map(|record| actor_name(&record.key).map(str::to_owned)));
+    }
+    Ok(names)
+}
+
+fn is_of_actor(key: &RegisterKey) -> bool {
+    matches!(SystemRecord::of_key(key), Some((SystemRecord::ActorHead | SystemRecord::ActorCode, _)))
 }
 
 /// Returns whether the mesh has any actor of the backup, which may have run since it was restored.
@@ -115,6 +139,7 @@ pub(crate) async fn load(
     client: &Client,
     folder: &BackupFolder,
     steps: &[Vec<BackupRecord>],
+    is_without_keys: bool,
     progress: &ProgressBar,
 ) -> Result<BTreeSet<RegisterKey>, Failure> {
     let mut sized = Vec::new();
@@ -130,7 +155,10 @@ pub(crate) async fn load(
     for step in sized {
         let jobs = if step.iter().all(|(_, bytes)| *bytes < 1 << 20) { SMALL_JOBS } else { JOBS };
         let loads = stream::iter(step).map(async |(record, _)| {
-            let is_whole = load_record(client, folder, record, progress).await.map_err(|it| it.about(&record.key))?;
+            let is_without_keys = is_without_keys && actor_name(&record.key).is_some();
+            let is_whole = load_record(client, folder, record, is_without_keys, progress)
+                .await
+                .map_err(|it| it.about(&record.key))?;
             Ok::<_, Failure>((!is_whole).then(|| record.key.clone()))
         });
         damaged.extend(loads.buffered(jobs).try_filter_map(async |name| Ok(name)).try_collect::<Vec<_>>().await?);
@@ -143,6 +171,7 @@ async fn load_record(
     client: &Client,
     folder: &BackupFolder,
     record: &BackupRecord,
+    is_without_keys: bool,
     progress: &ProgressBar,
 ) -> Result<bool, Failure> {
     // The peer only sees that the body breaks off. This has the cause: a failure, or `None` for a bad chunk.
@@ -165,7 +194,7 @@ async fn load_record(
                 }
             }
         });
-        let sent = client.restore_record(record, body.boxed()).await;
+        let sent = client.restore_record(record, body.boxed(), is_without_keys).await;
         if cause.lock().unwrap_or_else(PoisonError::into_inner).is_some() { Ok::<_, ClientError>(()) } else { sent }
     });
     sent.await?;

@@ -86,7 +86,7 @@ async fn prune_under_flag(
     flag: &Flag,
 ) -> Result<PruneOutcome, WriteError> {
     let raised = flag.raise().await?;
-    if let Some(flag) = Activity::Saving.running(folder).await? {
+    if let Some(flag) = Activity::Saving.clear_abandoned_flags(folder).await? {
         return Ok(PruneOutcome::BackupIsRunning(flag));
     }
     let PrunePlan { report, unused_files } = plan(folder, retention).await?;
@@ -105,7 +105,7 @@ async fn prune_without_room_for_flag(
     retention: Retention,
     flag: &Flag,
 ) -> Result<PruneOutcome, WriteError> {
-    if let Some(flag) = Activity::Saving.running(folder).await? {
+    if let Some(flag) = Activity::Saving.clear_abandoned_flags(folder).await? {
         return Ok(PruneOutcome::BackupIsRunning(flag));
     }
     let first = plan(folder, retention).await?.report;

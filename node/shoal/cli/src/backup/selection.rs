@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shoal_runtime::{BackupRecord, RecordClass, RestoredStream};
+use shoal_runtime::{BackupRecord, RecordClass, RestoredStream, SystemRecord};
 use shoal_types::{BucketName, Caller, Format, Live, LiveKind, NameValue, ObjectName, RegisterKey, wire};
 
-use super::actors::{ActorRecord, actor_name};
+use super::actors::actor_name;
 use super::capture::{LOG, Unit, inputs_first, live_of};
 use crate::failure::Failure;
 
@@ -31,7 +31,7 @@ pub(crate) struct RestorePlan {
     pub(crate) paused: Vec<String>,
     /// The statements of the sinks that are left out.
     pub(crate) sinks_left_out: Vec<String>,
-    /// The named actors in the selected part. Only a full restore includes actors.
+    /// The named actors in a part that is renamed. Their states may contain the old names.
     pub(crate) actors_left_out: Vec<String>,
     /// The new names of renamed views and external tables, whose definitions still have the old names.
     pub(crate) renamed_views: Vec<String>,
@@ -48,10 +48,8 @@ enum Step {
     Stream(usize),
     Limits,
     Actors,
-    /// The executables of actors would be collected if they came before the actors.
-    ShippedCode,
-    /// A woken actor sends its messages, which would create anew any receiver that is not yet restored.
-    ActorMarkers,
+    /// Code would be collected if it came before its actors.
+    ActorCode,
 }
 
 /// Whether `name` is `place`, lies in it, or has the bad records of a source of that name.
@@ -78,20 +76,22 @@ impl Selection {
             return Err(Failure::usage(format!("'{only}' cannot be restored as '{renamed}'"), hint));
         }
         let mut plan = RestorePlan::default();
-        if self.only.is_some() {
-            let actors = records.iter().filter_map(|record| actor_name(&record.key));
-            plan.actors_left_out = actors.filter(|name| self.includes(name)).map(str::to_owned).collect();
+        let actors = records.iter().filter_map(|record| actor_name(&record.key)).filter(|name| self.includes(name));
+        let mut actors: Vec<String> = actors.map(str::to_owned).collect();
+        if self.renamed.is_some() {
+            plan.actors_left_out = std::mem::take(&mut actors);
         }
-        records.retain(|record| match RecordClass::of(&record.key) {
-            Some(RecordClass::Data) => record.name().is_some_and(|name| self.includes(name.as_str())),
-            Some(RecordClass::Setting) => self.only.is_none(),
-            Some(RecordClass::Secret) => self.only.is_none() && self.with_secrets,
-            None => false,
+        let actor_buckets: BTreeSet<&str> = actors.iter().filter_map(|name| name.split('/').next()).collect();
+        records.retain(|record| match (RecordClass::of(&record.key), SystemRecord::of_key(&record.key)) {
+            (None, _) => false,
+            (Some(_), Some((kind, rest))) => self.includes_system_record(kind, rest, &actor_buckets),
+            (Some(RecordClass::Data), None) => record.name().is_some_and(|name| self.includes(name.as_str())),
+            (Some(RecordClass::Setting | RecordClass::Secret), None) => self.only.is_none(),
         });
         if let Some(only) = self.only.as_ref().filter(|_| records.is_empty()) {
             if !plan.actors_left_out.is_empty() {
-                let what = format!("the snapshot has only named actors at '{only}', which --only does not restore");
-                return Err(Failure::request(what, "restore the whole snapshot into a new mesh"));
+                let what = format!("the snapshot has only named actors at '{only}', which cannot get other names");
+                return Err(Failure::request(what, "leave out --as, or restore them into a new mesh"));
             }
             let hint =
                 "name a bucket, a folder or an object; --contents lists them, and --snapshot takes an earlier one";
@@ -125,6 +125,41 @@ impl Selection {
         // A log without its beginning is refused, while one without its end would answer with old rows.
         steps.entry(Step::Logs).or_default().reverse();
         Ok(RestorePlan { steps: steps.into_values().collect(), ..plan })
+    }
+
+    /// `rest` is the record's name within its kind.
+    fn includes_system_record(&self, kind: SystemRecord, rest: &str, actor_buckets: &BTreeSet<&str>) -> bool {
+        use SystemRecord as Kind;
+        match kind {
+            Kind::ActorHead => self.renamed.is_none() && self.includes(rest),
+            Kind::ActorCode => rest.split_once('/').is_some_and(|(bucket, _)| actor_buckets.contains(bucket)),
+            // The peer writes a new one with the head.
+            Kind::ActorMarker => false,
+            Kind::Bucket | Kind::Cors | Kind::Limits | Kind::TrashReminder => self.only.is_none(),
+            Kind::Keys | Kind::Credentials => self.only.is_none() && self.with_secrets,
+            // No backup has these.
+            Kind::CertificateAuthority
+            | Kind::Job
+            | Kind::JobTombstone
+            | Kind::Answer
+            | Kind::CachedResult
+            | Kind::Session
+            | Kind::SessionPart
+            | Kind::Upload
+            | Kind::UploadPart
+            | Kind::Lock
+            | Kind::StreamMarker
+            | Kind::ReplicationSlot
+            | Kind::ActorReplies
+            | Kind::ActorHolds => false,
+        }
+    }
+
+    /// The prefix of the names of the selected actors.
+    pub(crate) fn actor_prefix(&self) -> String {
+        self.only
+            .as_ref()
+            .map_or(String::new(), |only| if only.contains('/') { only.clone() } else { format!("{only}/") })
     }
 
     /// Gives a stream its owner. Returns whether it is restored.
@@ -169,12 +204,11 @@ impl Selection {
 }
 
 fn step_of_object(record: &BackupRecord) -> Step {
-    match ActorRecord::of(&record.key) {
-        Some(ActorRecord::Head(_)) => Step::Actors,
-        Some(ActorRecord::ShippedCode) => Step::ShippedCode,
-        Some(ActorRecord::Marker) => Step::ActorMarkers,
-        None if record.name().is_some_and(|name| name.as_str().contains(LOG)) => Step::Logs,
-        Some(ActorRecord::PythonCode) | None => Step::Files,
+    match SystemRecord::of_key(&record.key) {
+        Some((SystemRecord::ActorHead, _)) => Step::Actors,
+        Some((SystemRecord::ActorCode, _)) => Step::ActorCode,
+        _ if record.name().is_some_and(|name| name.as_str().contains(LOG)) => Step::Logs,
+        _ => Step::Files,
     }
 }
 
@@ -222,20 +256,24 @@ mod tests {
             .plan(records.into())
     }
 
-    #[test]
-    fn actors_are_restored_after_all_data_and_are_woken_last() {
+    fn positions(plan: RestorePlan) -> Vec<Vec<usize>> {
         let position = |record: &BackupRecord| NAMES.iter().position(|name| *name == record.key.to_string()).unwrap();
-        let steps = plan(None, None).unwrap().steps;
-        let steps: Vec<Vec<usize>> = steps.iter().map(|step| step.iter().map(position).collect()).collect();
-        assert_eq!(steps, [vec![0, 7], vec![6], vec![5], vec![3, 4], vec![1], vec![2]]);
+        plan.steps.iter().map(|step| step.iter().map(position).collect()).collect()
     }
 
     #[test]
-    fn a_partial_restore_names_the_actors_that_it_omits_and_the_views_that_it_renames() {
+    fn actors_are_restored_after_all_data_and_before_their_code() {
+        assert_eq!(positions(plan(None, None).unwrap()), [vec![7], vec![6], vec![5], vec![3, 4], vec![0, 1]]);
+        assert_eq!(positions(plan(Some("shop"), None).unwrap()), [vec![7], vec![6], vec![4], vec![0, 1]]);
+        assert_eq!(positions(plan(Some("other"), None).unwrap()), [vec![], vec![3]]);
+    }
+
+    #[test]
+    fn a_renaming_restore_names_the_actors_that_it_omits_and_the_views_that_it_renames() {
         let (whole, renamed) = (plan(None, None).unwrap(), plan(Some("shop"), Some("monday")).unwrap());
         assert!(whole.actors_left_out.is_empty() && whole.renamed_views.is_empty());
         assert_eq!([renamed.actors_left_out, renamed.renamed_views], [["shop/cart"], ["monday/totals"]]);
         assert!(plan(Some("shop"), None).unwrap().renamed_views.is_empty());
-        assert!(plan(Some("other"), None).is_err());
+        assert!(plan(Some("other"), Some("monday")).is_err());
     }
 }

@@ -1,14 +1,19 @@
+mod dead_letters;
+pub(crate) mod pause;
+
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use shoal_gateway::Client;
 use shoal_runtime::{ActorList, NamedActorPage, NamedActorSummary};
 
+use self::dead_letters::DeadLettersArgs;
+use self::pause::{PauseArgs, ResumeArgs};
 use crate::failure::Failure;
 use crate::interrupt::say;
 use crate::target::Target;
 use crate::{CommandFuture, stdout, units};
 
-/// List, kill and remove the actors of programs.
+/// List, pause, kill and remove the actors of programs.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal actor ls
@@ -28,6 +33,9 @@ enum ActorCommand {
     #[command(visible_alias = "remove")]
     Rm(RemoveArgs),
     Discard(DiscardArgs),
+    DeadLetters(DeadLettersArgs),
+    Pause(PauseArgs),
+    Resume(ResumeArgs),
 }
 
 /// List the actors of running programs with the GPUs and memory that they hold, and the named actors.
@@ -103,6 +111,9 @@ impl ActorArgs {
             ActorCommand::Kill(kill) => Box::pin(kill.run()),
             ActorCommand::Rm(remove) => Box::pin(remove.run()),
             ActorCommand::Discard(discard) => Box::pin(discard.run()),
+            ActorCommand::DeadLetters(dead_letters) => Box::pin(dead_letters.run()),
+            ActorCommand::Pause(pause) => Box::pin(pause.run()),
+            ActorCommand::Resume(resume) => Box::pin(resume.run()),
         }
     }
 }
@@ -122,7 +133,11 @@ impl ListArgs {
             say("there are no actors");
         }
         Self::print_running(running)?;
+        let paused = named.iter().filter(|actor| actor.is_paused).count();
         Self::print_named(named)?;
+        if paused > 0 {
+            say(format!("{paused} of them are paused; start their alarms, messages and jobs with: shoal actor resume"));
+        }
         if more_named {
             say("there are more named actors: give a prefix, or '' for all");
         }
@@ -158,10 +173,13 @@ impl ListArgs {
                 units::time(actor.changed_ms),
                 actor.alarm_ms.map_or_else(|| "-".into(), units::time),
                 actor.unsent.to_string(),
+                actor.jobs.to_string(),
+                actor.dead_letters.to_string(),
                 actor.failure.unwrap_or_else(|| "-".into()),
             ]
         };
-        let header = ["NAME", "CLASS", "STATE", "CHANGED (UTC)", "ALARM (UTC)", "UNSENT", "LAST FAILURE"];
+        let header =
+            ["NAME", "CLASS", "STATE", "CHANGED (UTC)", "ALARM (UTC)", "UNSENT", "JOBS", "DEAD", "LAST FAILURE"];
         stdout::table(&header, &actors.into_iter().map(row).collect::<Vec<_>>())
     }
 

@@ -150,7 +150,7 @@ impl BackupArgs {
         mesh: String,
     ) -> Result<SaveReport, WriteError> {
         let raised = flag.raise().await?;
-        if let Some(flag) = Activity::Pruning.running(folder).await? {
+        if let Some(flag) = Activity::Pruning.clear_abandoned_flags(folder).await? {
             let what = format!("another command is removing old snapshots from '{folder}'");
             return Err(Failure::request(what, format!("try again later; if none is, remove the file {flag}")).into());
         }

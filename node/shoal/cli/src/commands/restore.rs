@@ -1,16 +1,18 @@
 use clap::Args;
 use serde::Serialize;
+use shoal_actor::{HoldChange, HoldKind};
 use shoal_gateway::Client;
 use shoal_runtime::RestoredStream;
 
-use crate::backup::actors::actors_that_need_keys;
+use crate::backup::actors::{actors_that_need_keys, has_actors};
 use crate::backup::check::check;
-use crate::backup::export;
 use crate::backup::folder::BackupFolder;
 use crate::backup::listing::print_contents;
-use crate::backup::load::{load, skip_present};
+use crate::backup::load::{load, skip_living_actors, skip_present};
 use crate::backup::selection::{RestorePlan, Selection};
 use crate::backup::snapshot::{Contents, Snapshot, SnapshotName};
+use crate::backup::{export, persistently};
+use crate::commands::actor::pause::pause_of;
 use crate::failure::Failure;
 use crate::interrupt::{interruptible, say};
 use crate::target::Target;
@@ -25,7 +27,7 @@ const NAMES_SHOWN_MAX: usize = 10;
 ///
 /// It replaces nothing: the mesh, or the place of the part, must be empty. It takes an admin's rights. Sources that
 /// read other systems come back paused, and sinks that write to them are left out, so a trial disturbs
-/// neither. Named actors are restored last, and then run their alarms.
+/// neither. Named actors run their alarms, messages and jobs once all is restored.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal restore /backup/shoal                        the latest snapshot, into a new mesh
@@ -59,6 +61,10 @@ pub struct RestoreArgs {
     /// Let sources go on reading brokers, databases and URLs from where the snapshot was.
     #[arg(long)]
     start_connectors: bool,
+
+    /// Leave the restored actors paused, as for a trial. They answer calls, and 'shoal actor resume' starts the rest.
+    #[arg(long, conflicts_with_all = ["list", "contents", "check"])]
+    pause_actors: bool,
 
     /// Go on after an error or an interruption.
     #[arg(long)]
@@ -94,10 +100,11 @@ struct RestoreReport {
     paused: Vec<String>,
     /// The statements of the sinks to other systems.
     sinks_left_out: Vec<String>,
-    /// The named actors that a partial restore has omitted.
+    /// The named actors that a partial restore has omitted, because the mesh has them or they would be renamed.
     actors_left_out: Vec<String>,
-    /// The restored actors whose alarms or unsent messages belong to keys that were not restored.
+    /// The restored actors whose alarms, unsent messages or jobs belong to keys that were not restored.
     actors_without_keys: Vec<String>,
+    actors_paused: bool,
     /// The views and external tables that were restored under a new name, with unchanged definitions.
     renamed_views: Vec<String>,
     /// What the backup lacks.
@@ -111,7 +118,7 @@ impl RestoreArgs {
             && export::is_export(path)
         {
             let has_options = self.snapshot.is_some() || self.only.is_some() || self.keys || self.list || self.check;
-            if has_options || self.contents || self.json {
+            if has_options || self.pause_actors || self.contents || self.json {
                 let hint = "it has plain files in objects/: put back a part with shoal put";
                 return Err(Failure::usage(
                     format!("'{folder}' is an export of 0.4.0, which takes only --resume"),
@@ -152,25 +159,36 @@ impl RestoreArgs {
             _ => {}
         }
         let selection = self.selection();
-        let RestorePlan { mut steps, paused, sinks_left_out, actors_left_out, renamed_views } =
+        let RestorePlan { mut steps, paused, sinks_left_out, mut actors_left_out, renamed_views } =
             selection.plan(std::mem::take(&mut snapshot.records))?;
+        let (includes_actors, prefix) = (has_actors(&steps), selection.actor_prefix());
         skip_present(&client, folder, &mut steps, selection.destination(), self.resume).await?;
-        let actors_without_keys = if self.keys { Vec::new() } else { actors_that_need_keys(folder, &steps).await? };
-        if !actors_without_keys.is_empty() {
-            // Actors are restored last, so a user who reads this early can still interrupt and add --keys.
-            say(format!(
-                "warning: without their keys, these actors lose their alarms and hold their unsent messages: {}",
-                abridged(&actors_without_keys)
-            ));
-            say("hint: to keep both, back up and restore with --keys; otherwise set the alarms again with a new key");
+        if self.only.is_some() {
+            actors_left_out.extend(skip_living_actors(&client, &mut steps, &prefix).await?);
+        }
+        let restores_actors = has_actors(&steps);
+        let is_without_keys = restores_actors && !self.keys && client.status().await?.mesh.as_ref() != Some(&name.mesh);
+        let actors_without_keys =
+            if is_without_keys { actors_that_need_keys(folder, &steps).await? } else { Vec::new() };
+        if restores_actors {
+            let hold =
+                HoldChange::Place { id: format!("restore {prefix}"), kind: HoldKind::Restore, prefix: prefix.clone() };
+            if persistently(|| client.change_actor_holds(&hold)).await?.has_old_hosts {
+                say("warning: a peer runs a release before 0.6.0, and does not pause the actors that it hosts");
+            }
         }
         let progress = transfer::progress(None).with_message("restoring");
-        let loaded = load(&client, folder, &steps, &progress).await;
+        let loaded = load(&client, folder, &steps, is_without_keys, &progress).await;
         progress.finish_and_clear();
         let damaged = loaded.inspect_err(|_| say(RESUME_HINT))?;
         let contents = Contents::of(steps.iter().flatten().filter(|record| !damaged.contains(&record.key)))?;
         if self.only.is_none() {
             restore_settings(&client, &snapshot).await?;
+        }
+        let actors_paused = includes_actors && self.pause_actors;
+        let pause = actors_paused.then(|| pause_of(&prefix));
+        for change in pause.into_iter().chain(includes_actors.then_some(HoldChange::EndRestore { prefix })) {
+            persistently(|| client.change_actor_holds(&change)).await.inspect_err(|_| say(RESUME_HINT))?;
         }
         let mut lost: Vec<String> = damaged.iter().map(ToString::to_string).collect();
         lost.extend(snapshot.lost.into_iter().filter(|name| selection.includes(name)));
@@ -181,6 +199,7 @@ impl RestoreArgs {
             sinks_left_out,
             actors_left_out,
             actors_without_keys,
+            actors_paused,
             renamed_views,
             lost,
         })
@@ -237,11 +256,19 @@ fn say_what_is_left(report: &RestoreReport) {
         );
     }
     if !report.actors_left_out.is_empty() {
-        say(format!("warning: --only does not restore named actors: {}", abridged(&report.actors_left_out)));
-        say("hint: to get them back, restore the whole snapshot into a new mesh");
+        say(format!("warning: these named actors were not restored: {}", join_first_names(&report.actors_left_out)));
+        say("hint: an actor is restored only under its own name, and only if the mesh has none; see: shoal actor rm");
+    }
+    if !report.actors_without_keys.is_empty() {
+        let actors = join_first_names(&report.actors_without_keys);
+        say(format!("the alarms, messages and jobs of these actors go on with the rights of their old keys: {actors}"));
+        say("hint: give them to a new key with: shoal key adopt NEW --from OLD; shoal actor ls --json names the keys");
+    }
+    if report.actors_paused {
+        say("the actors are paused; start their alarms, messages and jobs with: shoal actor resume");
     }
     if !report.renamed_views.is_empty() {
-        let views = abridged(&report.renamed_views);
+        let views = join_first_names(&report.renamed_views);
         say(format!("warning: --as does not change definitions, so these views may read the original data: {views}"));
         say("hint: see a definition with SHOW CREATE VIEW, and change it with CREATE OR REPLACE VIEW");
     }
@@ -255,7 +282,7 @@ fn say_what_is_left(report: &RestoreReport) {
 }
 
 /// Joins the first few names, and counts the rest.
-fn abridged(names: &[String]) -> String {
+fn join_first_names(names: &[String]) -> String {
     let (shown, rest) = names.split_at(names.len().min(NAMES_SHOWN_MAX));
     match rest.len() {
         0 => shown.join(", "),

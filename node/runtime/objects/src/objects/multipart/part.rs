@@ -11,12 +11,13 @@ use shoal_types::{
 
 use crate::gc::lease::Lease;
 use crate::metadata::conditional_write::PutCondition;
+use crate::metadata::system_record::SystemRecord;
 use crate::objects::Objects;
 use crate::objects::multipart::{PAGE, UPLOADS, Upload};
 use crate::objects::request::{ContentMd5, ContentOptions};
 
 /// The folder of the parts, in the mesh's own bucket.
-pub(super) const PARTS: &str = "parts/";
+pub(super) const PARTS: &str = SystemRecord::UploadPart.prefix();
 
 /// Parts that are removed at the same time.
 const REMOVED_AT_ONCE: usize = 16;

@@ -73,6 +73,18 @@ impl Registers for BusyMesh {
             }
         }
     }
+
+    async fn has_any(&self, _: &RegisterSpan) -> Result<bool, Failure> {
+        Ok(false)
+    }
+
+    async fn chunk(&self, _: ChunkId) -> Result<Option<Bytes>, Failure> {
+        Ok(None)
+    }
+
+    async fn change_holds(&self, _: &HoldChange) -> Result<Option<HoldReport>, Failure> {
+        Ok(None)
+    }
 }
 
 #[tokio::test]

@@ -23,11 +23,11 @@ const LOOKUP_TIME_MAX: Duration = Duration::from_secs(3);
 pub(super) struct RmArgs {
     name: String,
 
-    /// Only say which streams and jobs would stop.
+    /// Only say which streams, jobs and actors would stop.
     #[arg(long)]
     dry_run: bool,
 
-    /// Those streams and jobs as one JSON object.
+    /// Those as one JSON object.
     #[arg(long)]
     json: bool,
 
@@ -42,7 +42,7 @@ pub(super) struct RmArgs {
   shoal key rm etl
   shoal key adopt etl                  from an earlier key of the same name; what has stopped goes on")]
 pub(super) struct AdoptArgs {
-    /// The new owner. It needs the rights to create each of the streams.
+    /// The new owner. It needs the rights to create each of the streams, and to call each of the actors.
     name: String,
 
     /// The old owner, which may be removed or expired. By default an earlier key of the same name.
@@ -62,6 +62,8 @@ pub(super) struct AdoptArgs {
 struct OwnedWork {
     streams: Vec<String>,
     jobs: Vec<String>,
+    /// Those with an alarm, unsent messages or jobs of the key.
+    actors: Vec<String>,
 }
 
 impl RmArgs {
@@ -72,7 +74,7 @@ impl RmArgs {
                 let what = format!("there is no key '{name}'");
                 return Err(shoal_types::Error::not_found(what, "see them with: shoal key ls").into());
             }
-            let work = OwnedWork::of(&client, &name).await?;
+            let work = OwnedWork { actors: actors_of(&client, &name).await?, ..OwnedWork::of(&client, &name).await? };
             eprintln!("the key '{name}' is not removed");
             return if self.json { stdout::json(&work) } else { work.tell(&name, "would stop") };
         }
@@ -83,6 +85,12 @@ impl RmArgs {
         if work.is_none() {
             eprintln!("warning: its streams and jobs stop, and could not be listed; see: shoal streams, shoal job ls");
         }
+        // Actors remember the key, so the removal need not wait for their listing.
+        let actors = tokio::time::timeout(LOOKUP_TIME_MAX, actors_of(&client, &name)).await.ok().and_then(Result::ok);
+        if actors.is_none() {
+            eprintln!("warning: the alarms and jobs of its actors stop, and could not be listed; see: shoal actor ls");
+        }
+        let work = work.map(|work| OwnedWork { actors: actors.unwrap_or_default(), ..work });
         if self.json { stdout::json(&work) } else { work.unwrap_or_default().tell(&name, "stops") }
     }
 }
@@ -94,8 +102,13 @@ impl AdoptArgs {
         if self.json {
             return stdout::json(&adopted);
         }
-        if adopted.streams.is_empty() {
-            eprintln!("nothing was adopted: no other key '{from}' owns a stream; shoal stat NAME shows the owner");
+        if adopted.streams.is_empty() && adopted.actors.is_empty() {
+            eprintln!(
+                "nothing was adopted: no other key '{from}' owns a stream or an actor's work; shoal stat NAME shows the owner"
+            );
+        }
+        for actor in &adopted.actors {
+            stdout::line(format_args!("the work of the actor {actor} now belongs to '{heir}'"))?;
         }
         adopted.streams.iter().try_for_each(|stream| stdout::line(format_args!("{stream} now belongs to '{heir}'")))
     }
@@ -109,15 +122,32 @@ impl OwnedWork {
             it.key.as_deref() == Some(key.as_str())
                 && matches!(it.job.state, JobStateView::Planning | JobStateView::Running)
         });
-        Ok(Self { streams: streams.map(|it| it.stream.name).collect(), jobs: jobs.map(|it| it.job.id).collect() })
+        let (streams, jobs) = (streams.map(|it| it.stream.name).collect(), jobs.map(|it| it.job.id).collect());
+        Ok(Self { streams, jobs, actors: Vec::new() })
     }
 
     fn tell(&self, key: &KeyName, verb: &str) -> Result<(), Failure> {
         self.streams.iter().try_for_each(|stream| stdout::line(format_args!("the stream {stream} {verb}")))?;
         self.jobs.iter().try_for_each(|job| stdout::line(format_args!("the job {job} {verb}")))?;
-        if !self.streams.is_empty() {
-            eprintln!("give its streams to another key with: shoal key adopt NEW --from {key}");
+        self.actors.iter().try_for_each(|actor| stdout::line(format_args!("the work of the actor {actor} {verb}")))?;
+        for (kind, names) in [("streams", &self.streams), ("actors", &self.actors)] {
+            if !names.is_empty() {
+                eprintln!("give its {kind} to another key with: shoal key adopt NEW --from {key}");
+            }
         }
         Ok(())
+    }
+}
+
+async fn actors_of(client: &Client, key: &KeyName) -> Result<Vec<String>, Failure> {
+    let (mut names, mut after) = (Vec::new(), None);
+    loop {
+        let page = client.named_actors("", after.as_deref()).await?;
+        after = page.actors.last().map(|last| last.name.clone()).filter(|_| page.more);
+        names
+            .extend(page.actors.into_iter().filter(|it| it.keys.iter().any(|it| it == key.as_str())).map(|it| it.name));
+        if after.is_none() {
+            return Ok(names);
+        }
     }
 }

@@ -1,0 +1,47 @@
+//! The keys under which an actor's alarm, letters and jobs run.
+
+use shoal_types::{Caller, Key, KeyName};
+
+use crate::Head;
+
+impl Head {
+    /// The owners of the work that the actor does without a client. One may occur several times.
+    pub fn work_owners(&self) -> impl Iterator<Item = &Caller> {
+        let alarms = self.alarm.iter().chain(&self.extension.suspended_alarm).map(|alarm| &alarm.owner);
+        let jobs = self.extension.jobs.values().map(|job| &job.owner);
+        alarms.chain(jobs).chain((!self.outbox.is_empty()).then_some(&self.owner))
+    }
+
+    /// Whether [`Head::adopt`] would change anything.
+    pub fn has_work_of(&self, from: &KeyName, heir: &Caller) -> bool {
+        self.work_owners().any(|owner| is_predecessor(owner, from, heir))
+    }
+
+    /// Gives `heir` the work of all other keys called `from`, and sets their suspended alarm again.
+    pub fn adopt(&mut self, from: &KeyName, heir: &Caller) {
+        if let Some(alarm) = self.extension.suspended_alarm.take_if(|alarm| is_predecessor(&alarm.owner, from, heir)) {
+            self.alarm = Some(alarm);
+        }
+        for owner in self.active_owners().filter(|owner| is_predecessor(owner, from, heir)) {
+            *owner = heir.clone();
+        }
+    }
+
+    /// Replaces the key of all work, except that of a suspended alarm.
+    pub fn replace_keys(&mut self, replace: impl Fn(&Key) -> Key) {
+        for owner in self.active_owners() {
+            if let Caller::Key(key) = owner {
+                *key = replace(key).into();
+            }
+        }
+    }
+
+    fn active_owners(&mut self) -> impl Iterator<Item = &mut Caller> {
+        let jobs = self.extension.jobs.values_mut().map(|job| &mut job.owner);
+        self.alarm.iter_mut().map(|alarm| &mut alarm.owner).chain(jobs).chain([&mut self.owner])
+    }
+}
+
+fn is_predecessor(owner: &Caller, from: &KeyName, heir: &Caller) -> bool {
+    owner.key().is_some_and(|key| key.name == *from && heir.key().is_none_or(|heir| heir.id != key.id))
+}
