@@ -49,6 +49,37 @@ def test_times_that_no_type_fits_are_refused(form: str) -> None:
             table_of_result(FORMS[form](values))  # type: ignore[arg-type]
 
 
+#: Each form of an array of two values, and how its column holds them.
+ARRAY_FORMS: dict[str, tuple[Callable[[Any], Any], Callable[[list[Any]], Any]]] = {
+    "array": (lambda array: {"x": array}, list),
+    "strided": (lambda array: {"x": array.repeat(2)[::2]}, list),
+    "byte-swapped": (lambda array: {"x": array.astype(array.dtype.newbyteorder())}, list),
+    "chararray": (lambda array: {"x": np.char.array(array)}, list),
+    "masked": (lambda array: {"x": np.ma.array(array, mask=[False, True])}, lambda values: [values[0], None]),
+    "matrix": (lambda array: {"x": array.reshape(1, 2)}, lambda values: [values]),
+    "list of arrays": (lambda array: {"x": [array]}, lambda values: [values]),
+    "field": (lambda array: {"x": [{"k": array}]}, lambda values: [{"k": values}]),
+    "scalars": (lambda array: [{"x": its} for its in array], list),
+    "series": (lambda array: {"x": pd.Series(array)}, list),
+    "array of pandas": (lambda array: {"x": pd.arrays.NumpyExtensionArray(array)}, list),
+    "index": (lambda array: {"x": pd.Index(array)}, list),
+    "bare series": (lambda array: pd.Series(array, name="x"), list),
+    "frame": (lambda array: pd.DataFrame(array.reshape(2, 1), columns=["x"]), list),
+}
+
+
+@pytest.mark.parametrize("form", ARRAY_FORMS)
+@pytest.mark.parametrize("values", [[b"ab\0cd", b"\0\xff"], ["ab\0cd", "\0é"]])
+def test_bytes_and_strings_of_numpy_are_not_cut_at_a_zero(form: str, values: list[Any]) -> None:
+    result, column = ARRAY_FORMS[form]
+    assert table_of_result(result(np.array(values)))["x"].to_pylist() == column(values)
+
+
+def test_an_empty_array_of_bytes_or_strings_keeps_its_type() -> None:
+    table = table_of_result({"bytes": np.array([], "S4"), "strings": np.array([], "U4")})
+    assert list(map(str, table.schema.types)) == ["binary", "string"]
+
+
 def test_series_are_matched_by_their_index() -> None:
     price, sold = pd.Series({"fig": 10, "tea": 20}), pd.Series({"tea": 2, "fig": 1})
     rows = table_of_result({"price": price, "sold": sold, "shop": "Oslo"}).to_pydict()

@@ -25,6 +25,8 @@ def column_of(values: Any) -> pa.Array:
             flat = (values.A if is_instance(values, "numpy", "matrix") else values).reshape(rows * width, *rest)
             offsets = pa.array([row * width for row in range(rows + 1)], pa.int32())
             return pa.ListArray.from_arrays(offsets, column_of(flat))
+        if has_fixed_width(values):
+            return pa.array(values.tolist(), pa.binary() if values.dtype.kind == "S" else pa.string())
         if values.dtype.kind != "O":
             return pa.array(values)
         values = values.tolist()
@@ -33,6 +35,12 @@ def column_of(values: Any) -> pa.Array:
     except pa.ArrowException:
         # Each row may have a tensor with a shape of its own.
         return _column_of_values([_without_tensors(its) for its in values])
+
+
+def has_fixed_width(values: Any) -> bool:
+    """Whether an array or a series has NumPy's bytes or strings. Arrow would cut each at its first zero."""
+    dtype = getattr(values, "dtype", None)
+    return is_instance(dtype, "numpy", "dtype") and getattr(dtype, "kind", None) in ("S", "U")
 
 
 def has_times(kind: pa.DataType) -> bool:

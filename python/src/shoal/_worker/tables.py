@@ -6,7 +6,7 @@ from typing import Any
 
 import pyarrow as pa
 
-from .columns import column_of, has_times, is_instance
+from .columns import column_of, has_fixed_width, has_times, is_instance
 
 
 class Repeated(list[Any]):
@@ -142,6 +142,10 @@ def _has_row_numbers(series: Any) -> bool:
 
 
 def _as_column(values: Any) -> Any:
+    if is_instance(values, "pandas.arrays", "NumpyExtensionArray", "PandasArray") and values.dtype.kind in "SU":
+        values = values.to_numpy()
+    if is_instance(values, "pandas", "Series") and has_fixed_width(values):
+        values = values.to_numpy()
     if is_instance(values, "pandas", "Series") and is_instance(values.dtype, "numpy", "dtype") and values.dtype != "O":
         return pa.array(values)
     if is_instance(values, "pandas", "Series", "Index", "Categorical"):
@@ -177,6 +181,8 @@ def _of_pandas(value: Any) -> pa.Table:
             # Arrow guesses the unit of times from the first one.
             column = frame.iloc[:, at]
             table = table.set_column(at, field.name, column_of(column.where(column.notna(), None).tolist()))
+        elif dtype.kind in "SU" and has_fixed_width(frame.iloc[:, at]):
+            table = table.set_column(at, field.name, column_of(frame.iloc[:, at].to_numpy()))
     return table
 
 
