@@ -226,6 +226,17 @@ def test_another_version_of_a_peers_package_prevents_reuse(peers: LocalMesh, fol
         assert mapped(mesh, stamp, numbers(0, 5), version=bucket)[1] == reused
 
 
+def test_an_edit_to_a_peers_module_prevents_reuse(peers: LocalMesh, folder: Path, bucket: str) -> None:
+    python = folder / "python"
+    python.write_text(f'#!/bin/sh\nPYTHONPATH={folder} exec {sys.executable} "$@"\n')
+    python.chmod(0o755)
+    mesh, seen = shoal.connect(peers.gateways[0], python=str(python)), []
+    for gain in (1, 1, 300):
+        (folder / "optics.py").write_text(f"GAIN = {gain}")
+        seen.append(mapped(mesh, lambda _: {"gain": __import__("optics").GAIN}, numbers(0, 1), version=bucket))
+    assert seen == [({"gain": [1]}, 0), ({"gain": [1]}, 1), ({"gain": [300]}, 0)]
+
+
 @pytest.mark.slow
 def test_results_beyond_the_budget_are_removed(folder: Path) -> None:
     mesh = LocalMesh(1, "--allow-exec")

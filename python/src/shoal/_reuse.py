@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import sys
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ._identity import identity_of
@@ -15,28 +17,6 @@ if TYPE_CHECKING:
 
 #: Each peer runs this script once in a job. What it prints stands for the command and the function in a result's key.
 IDENTITY_SCRIPT = "shoal-identity"
-
-#: Prints the versions of a peer's packages, from the names of their folders. A process's HOME is not its user's.
-#: A package from a folder, a file or Git can change and keep its version, so the hashes of its files count too.
-_LIST_PACKAGES = """
-import os, pwd, site, sys
-folders = list(sys.path)
-try:
-    if site.ENABLE_USER_SITE:
-        folders.append(site.getusersitepackages().replace(os.path.expanduser("~"), pwd.getpwuid(os.getuid()).pw_dir, 1))
-except KeyError:
-    pass
-found = set()
-for folder in filter(os.path.isdir, folders):
-    for name in os.listdir(folder):
-        if name.endswith((".dist-info", ".egg-info", ".egg")):
-            found.add(name)
-            origin, record = (os.path.join(folder, name, its) for its in ("direct_url.json", "RECORD"))
-            if os.path.exists(origin) and os.access(record, os.R_OK):
-                lines = open(record, encoding="latin-1").read().splitlines()
-                found.update(its for its in lines if ".pyc," not in its and not its.startswith(("..", name)))
-print(ascii(sorted(found)))
-"""
 
 
 def identity_for_reuse(function: Any, calling: Calling) -> str:
@@ -52,5 +32,7 @@ def identity_files(work: Work, python: Python) -> dict[str, bytes]:
         return {}
     script = f"echo {work.kind} {sys.version_info.major}.{sys.version_info.minor} {work.told['identity']}\n"
     if not (work.options.terms.packages or python.packages):
-        script += f"exec {shlex.quote(python.path)} -c {shlex.quote(_LIST_PACKAGES)}\n"
-    return {IDENTITY_SCRIPT: script.encode()}
+        source = (Path(__file__).with_name("_worker") / "list_packages.py").read_text(encoding="utf-8")
+        program = os.path.abspath(getattr(sys.modules.get("__main__"), "__file__", None) or os.devnull)
+        script += f"exec {shlex.join([python.path, '-c', source, program])}\n"
+    return {IDENTITY_SCRIPT: script.encode(errors="surrogateescape")}
