@@ -81,6 +81,10 @@ def test_a_frame_keeps_its_meaning_and_paths_start_at_the_program(tmp_path):
     assert user.run("spark", "submit", str(CLASSIC / "fixed_frames.py")).split() == ["fixed"]
 
 
+def test_a_frame_keeps_its_variables_and_its_time_zone(tmp_path):
+    assert owner(tmp_path).run("spark", "--", sys.executable, str(CLASSIC / "frame_variables.py")).split() == ["kept"]
+
+
 def test_submit_takes_the_options_of_spark_submit(tmp_path):
     files = {"job.py": SUBMITTED, "late.py": "WORD = 'late'", "a.txt": "hi", "conf": "# No\nspark.a 1\nspark.b = 2"}
     for name, text in files.items():

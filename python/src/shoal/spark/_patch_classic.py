@@ -74,6 +74,7 @@ def _patch_builder() -> None:
         session = SparkSession.builder.config(map=options).remote(remote).create()
         session.__class__ = _Session
         session._options = options
+        session.client._is_classic = "spark.remote" not in options
         if "spark.remote" not in options:
             session.conf.set("spark.master", options.get("spark.master", "local[*]"))
             session.conf.set("shoal.frames.seed", uuid.uuid4().hex)
@@ -146,19 +147,26 @@ def _patch_session() -> None:
 def _patch_frames() -> None:
     def rdd(self: Any) -> Any:
         if "_rdd" not in vars(self):
-            self._rdd = RDD(self.sparkSession.sparkContext, from_frames.Rows(self))
+            self._rdd = RDD(self.sparkSession.sparkContext, from_frames.Rows(from_frames.pin_versions(self)))
         return self._rdd
 
     def to_json(self: Any, use_unicode: bool = True) -> Any:
         texts = self.selectExpr("to_json(struct(*)) AS value")
         if not is_classic(self.sparkSession):
             return texts
-        lines: RDD[str] = RDD(self.sparkSession.sparkContext, from_frames.Rows(texts, is_text=True))
+        rows = from_frames.Rows(from_frames.pin_versions(texts), is_text=True)
+        lines: RDD[str] = RDD(self.sparkSession.sparkContext, rows)
         return lines if use_unicode else lines.map(str.encode)
 
+    def rdd_for_action(self: Any) -> Any:
+        """In Spark Connect, each `foreach` reads the latest versions of tables."""
+        if getattr(self.sparkSession.client, "_is_classic", False):
+            return rdd(self)
+        return RDD(self.sparkSession.sparkContext, from_frames.Rows(self))
+
     DataFrame.rdd, DataFrame.toJSON = property(rdd), to_json
-    DataFrame.foreach = lambda self, f: rdd(self).foreach(f)
-    DataFrame.foreachPartition = lambda self, f: rdd(self).foreachPartition(f)
+    DataFrame.foreach = lambda self, f: rdd_for_action(self).foreach(f)
+    DataFrame.foreachPartition = lambda self, f: rdd_for_action(self).foreachPartition(f)
     DataFrame.sql_ctx = property(lambda self: SQLContext(self.sparkSession.sparkContext))
 
 

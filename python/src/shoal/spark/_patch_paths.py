@@ -44,8 +44,13 @@ def apply() -> None:
     _patch(WriteOperation, "command", _move_write)
     _patch(WriteOperationV2, "command", _move_write_to)
     _patch_streams()
-    _patch(SQL, "plan", lambda it, folder: setattr(it.sql, "query", _in_statement(it.sql.query, folder)))
+    _patch(SQL, "plan", lambda it, folder: _move_query(statement_in(it), folder))
     after_import("delta.connect.tables", _patch_delta)
+
+
+def statement_in(relation: Any) -> Any:
+    """Returns the SQL of a relation. One with DataFrames among its arguments has it a level deeper."""
+    return (relation.with_relations.root if relation.HasField("with_relations") else relation).sql
 
 
 def _patch(kind: Any, name: str, move: Any) -> None:
@@ -59,6 +64,10 @@ def _patch(kind: Any, name: str, move: Any) -> None:
         return message
 
     setattr(kind, name, encode_with_paths)
+
+
+def _move_query(statement: Any, folder: str) -> None:
+    statement.query = _in_statement(statement.query, folder)
 
 
 def _move_write(command: Any, folder: str) -> None:

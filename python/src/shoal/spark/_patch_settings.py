@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from pyspark.sql.connect import proto
+from pyspark.sql.connect.client import SparkConnectClient
 from pyspark.sql.connect.conf import RuntimeConf
 from pyspark.sql.connect.plan import SubqueryAlias
 from pyspark.sql.connect.session import SparkSession
@@ -19,7 +20,7 @@ from pyspark.sql.connect.session import SparkSession
 #: The server computes what stands below this hint with the settings in its parameter.
 _HINT = "settings of a view"
 _KEYS = ("session.timeZone", "caseSensitive", "ansi.enabled", "legacy.sizeOfNull")
-_NAMES_ONE = re.compile(r"(?i)time ?zone|casesensitive|ansi\.enabled|sizeofnull")
+_NAMES_ONE = re.compile(r"(?i)time\s*zone|casesensitive|ansi\.enabled|sizeofnull")
 _CHANGES = re.compile(r"(?is)(?:\s|--[^\n]*|/\*.*?\*/)*(set|reset)\b")
 
 #: The settings of the plan whose input is being encoded.
@@ -27,32 +28,29 @@ _enclosing = threading.local()
 
 
 def apply() -> None:
-    for name in "set", "unset":
-        setattr(RuntimeConf, name, _noting_change(getattr(RuntimeConf, name)))
-    sql = SparkSession.sql
+    configure, sql = SparkConnectClient.config, SparkSession.sql
+
+    @functools.wraps(configure)
+    def configure_noting_change(self: Any, operation: Any) -> Any:
+        keys = [*(pair.key for pair in operation.set.pairs), *operation.unset.keys]
+        with _changing(self, any(map(_NAMES_ONE.search, keys))):
+            return configure(self, operation)
 
     @functools.wraps(sql)
     def sql_noting_change(self: Any, sqlQuery: str, *arguments: Any, **options: Any) -> Any:
         verb = _CHANGES.match(sqlQuery)
-        with _changing(self.client, bool(verb and (verb[1].lower() == "reset" or _NAMES_ONE.search(sqlQuery)))):
+        # A variable or a format argument may name the setting.
+        may_matter = verb and (verb[1].lower() == "reset" or "{" in sqlQuery or _NAMES_ONE.search(sqlQuery))
+        with _changing(self.client, bool(may_matter)):
             return sql(self, sqlQuery, *arguments, **options)
 
-    SparkSession.sql = sql_noting_change
+    SparkConnectClient.config, SparkSession.sql = configure_noting_change, sql_noting_change
 
 
 def note_plan(plan: Any, client: Any) -> None:
     # The target of a merge must stay a table.
     if not isinstance(plan, SubqueryAlias) and not type(plan).__module__.startswith("delta."):
         vars(client).setdefault("_recent_plans", weakref.WeakSet()).add(plan)
-
-
-def _noting_change(change: Any) -> Any:
-    @functools.wraps(change)
-    def change_noted(self: Any, key: str, *arguments: Any, **options: Any) -> Any:
-        with _changing(self._client, bool(_NAMES_ONE.search(key))):
-            return change(self, key, *arguments, **options)
-
-    return change_noted
 
 
 @contextmanager

@@ -28,6 +28,8 @@ from .lineage import Node
 SPLIT_BYTES_MAX = 32 << 20
 SPLIT_SLACK = 0.1
 
+#: The tables below this hint keep the versions that they had at its first request.
+_VERSIONS_HINT = "versions of tables"
 _POSITION = "monotonically_increasing_id() AS position"
 _TASK = f"shiftright(monotonically_increasing_id(), {POSITION_BITS}) AS task"
 _COMPRESSED = (".gz", ".zst", ".zstd", ".deflate", ".lz4", ".snappy")
@@ -138,6 +140,14 @@ class Lines(Node):
         return max(count, 1), lines.mapInArrow(rdd_of_lines, blocks.SCHEMA)
 
 
+def pin_versions(frame: Any) -> Any:
+    """Returns a DataFrame that keeps reading the present versions of its Delta tables. Costs one analysis."""
+    pinned = frame.hint(_VERSIONS_HINT)
+    # The hint's own schema may be known without a request.
+    _ = pinned.selectExpr("1").schema
+    return pinned
+
+
 def split_paths(paths: str) -> list[str]:
     """Commas separate paths, but not inside the braces of a glob."""
     return re.split(r",(?![^{]*\})", str(paths))
@@ -145,7 +155,9 @@ def split_paths(paths: str) -> list[str]:
 
 def _declared_layout(plan: Any, context: Any) -> tuple[int, bool] | None:
     while not hasattr(plan, "rdd_partitions") and (
-        type(plan).__name__ in _NARROW or not getattr(plan, "is_global", True)
+        type(plan).__name__ in _NARROW
+        or not getattr(plan, "is_global", True)
+        or (type(plan).__name__ == "Hint" and plan._name == _VERSIONS_HINT)
     ):
         plan = plan._child
     kind = type(plan).__name__
