@@ -202,3 +202,12 @@ def test_eight_workers_share_large_weights(workers, peers, prefix, megabytes):
     with ThreadPoolExecutor(8) as pool:
         assert sorted(pool.map(work, range(8))) == list(range(1, 9))
     assert result(weights.step())[0] == 9
+
+
+def test_only_the_messages_after_a_removal_become_dead_letters(workers, prefix):
+    order, till = workers.named_actor(Runner, prefix + "order"), workers.named_actor(Ledger, prefix + "till")
+    result(order.read())
+    result(till.send(order, ("read",), ("leave",), ("read",)))
+    wait("the outbox", lambda: not listed(workers, prefix + "till").unsent)
+    (letter,) = workers.dead_letters(prefix + "till")
+    assert workers.drop_dead_letters(prefix + "till", [letter.id]) == 1

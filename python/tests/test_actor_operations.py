@@ -197,3 +197,77 @@ def test_code_that_no_actor_has_is_collected(tmp_path):
         wait("the collection", lambda: code_files() == 1)
         peer.run("gc")
         assert result(shop.read()) == 2
+
+
+class Importer:
+    def __init__(self):
+        self.errors = []
+
+    def start(self):
+        shoal.this_actor().sql("INSERT INTO shop.runs VALUES (1); SELECT 1", script=True, then=self.ended)
+
+    def ended(self, outcome):
+        self.errors.append(outcome.error and outcome.error.kind)
+
+    def read(self):
+        return self.errors
+
+
+def test_a_restored_script_is_not_run_again(tmp_path):
+    saved = str(tmp_path / "saved")
+    with lone_peer(tmp_path / "old") as peer:
+        peer.run("sql", "CREATE TABLE shop.runs (id INT)")
+        peer.run("actor", "pause", "shop/")
+        result(connect(peer).named_actor(Importer, "shop/x").start())
+        peer.run("backup", saved)
+
+    with lone_peer(tmp_path / "new") as peer:
+        peer.run("restore", saved)
+        importer = connect(peer).named_actor(Importer, "shop/x")
+        assert wait("the outcome", lambda: result(importer.read())) == ["unknown_outcome"]
+        assert connect(peer).sql("FROM shop.runs").rows() == []
+
+
+SLOW_FUNCTION = """CREATE FUNCTION shop.gate(path TEXT) RETURNS INT LANGUAGE python AS $$
+import os, time
+open(path + '.reached', 'w').close()
+while not os.path.exists(path):
+    time.sleep(0.05)
+return 1
+$$"""
+
+
+class Writer(Importer):
+    def start(self, gate):
+        shoal.this_actor().sql("INSERT INTO shop.runs SELECT shop.gate($1)", params=[gate], then=self.ended)
+
+
+def test_a_running_write_ends_with_a_cancellation_and_survives_a_rotation(tmp_path):
+    with lone_peer(tmp_path / "mesh") as peer:
+        mesh = connect(peer)
+        mesh.sql("CREATE TABLE shop.runs (id INT)")
+        mesh.sql(SLOW_FUNCTION)
+        old = peer.new_key("old", "--exec")
+        peer.new_key("new", "--exec")
+
+        def start(name):
+            result(connect(peer, old).named_actor(Writer, f"shop/{name}").start(str(tmp_path / name)))
+            wait("the write", (tmp_path / f"{name}.reached").exists)
+            return mesh.named_actor(Writer, f"shop/{name}")
+
+        def running():
+            return [its for its in mesh.jobs() if its.state == "running"]
+
+        cancelled = start("cancelled")
+        peer.run("job", "cancel", running()[0].id)
+        assert wait("the outcome", lambda: result(cancelled.read())) in (["cancelled"], ["unknown_outcome"])
+
+        rotated = start("rotated")
+        (first,) = running()
+        peer.run("key", "adopt", "new", "--from", "old")
+        peer.run("key", "rm", "old")
+        wait("the next attempt", lambda: any(its.id != first.id for its in running()))
+        for name in ("cancelled", "rotated"):
+            (tmp_path / name).touch()
+        assert wait("the outcome", lambda: result(rotated.read())) == [None]
+        assert mesh.sql("FROM shop.runs").rows() == [(1,)]

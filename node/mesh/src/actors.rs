@@ -34,7 +34,8 @@ impl Mesh {
 
     /// Offers this program's [shipped](crate::ship) code to all actors of the type `A` whose names begin with the prefix.
     ///
-    /// Each takes the code as it would from a call, so one with a newer build keeps its own. Returns their names.
+    /// Each takes the code as it would from a call, so one with a newer build keeps its own. Returns the names of all
+    /// that were offered it; [`Mesh::named_actors`] shows the build that each has now.
     ///
     /// # Errors
     /// The first failure, such as a state that the code cannot read. It is safe to call this again.

@@ -81,6 +81,8 @@ pub struct Extension {
     /// The jobs whose outcome the actor has not taken yet, by their numbers.
     pub jobs: BTreeMap<u64, PendingJob>,
     pub dead_letters: DeadLetters,
+    /// The owners of unsent letters that precede a change of the head's owner, by the number of the last of each.
+    pub(crate) letter_owners: BTreeMap<u64, Caller>,
     /// When the actor has removed itself. The head then only sends what is left, and recognizes repeated calls.
     pub removed_ms: Option<u64>,
 }
@@ -201,6 +203,13 @@ impl Head {
         delivery.messages.iter().all(|(number, _)| Some(number) <= last)
     }
 
+    /// The number of the first letter of a delivery that has not come before, if earlier ones have.
+    pub fn first_after_taken(&self, delivery: &Delivery) -> Option<u64> {
+        let last = self.senders.get(&delivery.sender)?;
+        let at = delivery.messages.iter().position(|(number, _)| number > last).filter(|at| *at > 0)?;
+        Some(delivery.messages[at].0)
+    }
+
     /// Makes a head from a backup fit for a mesh that has none of its job records, archives or markers.
     pub fn prepare_for_restore(&mut self) {
         while let Some(archive) = self.extension.archives.first() {
@@ -213,11 +222,13 @@ impl Head {
     /// The next letters for an actor that go together, and the first of them.
     pub fn delivery(&self, from: &ObjectName, to: &ObjectName) -> Option<(Delivery, &Letter)> {
         let waiting = || self.outbox.iter().filter(|queued| queued.letter.to == *to);
-        let (first, mut bytes) = (&waiting().next()?.letter, 0);
-        let together = waiting().take(DELIVERY_LETTERS_MAX).take_while(|QueuedLetter { letter, .. }| {
+        let oldest = waiting().next()?;
+        let (first, owner, mut bytes) = (&oldest.letter, self.owner_of_letter(oldest.number), 0);
+        let together = waiting().take(DELIVERY_LETTERS_MAX).take_while(|QueuedLetter { number, letter }| {
             let has_room = bytes < DELIVERY_BYTES_MAX;
             bytes += letter.message.len();
-            has_room && (&letter.class, &letter.arguments) == (&first.class, &first.arguments)
+            let is_alike = (&letter.class, &letter.arguments) == (&first.class, &first.arguments);
+            has_room && is_alike && self.owner_of_letter(*number) == owner
         });
         let messages = together.map(|queued| (queued.number, queued.letter.message.clone())).collect();
         Some((Delivery { sender: (from.clone(), self.id), messages }, first))

@@ -202,6 +202,7 @@ impl Turn {
     pub fn delivered(&mut self, to: &ObjectName, last: u64, refusal: Option<&Error>) {
         let before = self.next.outbox.len();
         self.next.outbox.retain(|queued| queued.letter.to != *to || queued.number > last);
+        self.next.forget_letter_owners();
         self.must_write |= self.next.outbox.len() < before;
         if let Some(error) = refusal {
             self.note_failure(&format!("a call to '{to}'"), error);
@@ -272,8 +273,8 @@ impl Turn {
                 }
                 (DeadLetterAction::Retry, Some(FailedMessage::Refused(letter))) => {
                     self.next.extension.dead_letters.remove(id);
+                    self.next.change_owner(owner.clone(), self.may_extend);
                     self.next.queue_letter(letter, self.now_ms);
-                    self.next.owner = owner.clone();
                 }
                 (DeadLetterAction::Drop, _) => drop(self.next.extension.dead_letters.remove(id)),
             }

@@ -198,17 +198,18 @@ class Mesh(Session):
         """The calls from other actors, and the outcomes of jobs, on which a named actor has failed; oldest first."""
         return Listing(map(dead_letter_of, self._json("GET", f"dead-letters/{quote(name)}")["letters"]))
 
-    def retry_dead_letters(self, name: str, letters: Iterable[DeadLetter] | None = None) -> int:
+    def retry_dead_letters(self, name: str, letters: Iterable[DeadLetter | int] | None = None) -> int:
         """Delivers these dead letters of an actor again, or all that it has kept. Returns their number."""
         kept = (its for its in self.dead_letters(name) if its.can_retry) if letters is None else letters
         return self._resolve_dead_letters(name, "retry", kept)
 
-    def drop_dead_letters(self, name: str, letters: Iterable[DeadLetter] | None = None) -> int:
+    def drop_dead_letters(self, name: str, letters: Iterable[DeadLetter | int] | None = None) -> int:
         """Deletes these dead letters of an actor, or all. Returns their number."""
         return self._resolve_dead_letters(name, "drop", self.dead_letters(name) if letters is None else letters)
 
-    def _resolve_dead_letters(self, name: str, action: str, letters: Iterable[DeadLetter]) -> int:
-        body = json.dumps({"action": action, "ids": [its.id for its in letters]}).encode()
+    def _resolve_dead_letters(self, name: str, action: str, letters: Iterable[DeadLetter | int]) -> int:
+        ids = [letter if isinstance(letter, int) else letter.id for letter in letters]
+        body = json.dumps({"action": action, "ids": ids}).encode()
         answer = self._with_failover(lambda peer: peer.post(f"dead-letters/{quote(name)}", body))
         return int(json.loads(answer)["found"])
 

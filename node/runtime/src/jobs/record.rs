@@ -51,6 +51,9 @@ const REMEMBERED: &str = "-remembered";
 /// It comes before that if the job was stopped because its client had left.
 const ABANDONED: &str = "-abandoned";
 
+/// It comes there too if a write was cancelled while it may have been committing.
+const CANCELLED: &str = "-cancelled";
+
 /// The first byte of a record with terms. No frame begins so, so a peer that knows no terms cannot read it.
 const WITH_TERMS: u8 = 0;
 
@@ -88,6 +91,9 @@ pub(crate) struct JobRecord {
     /// Whether it was stopped because its client had left. The ETag of an ended job's record tells it.
     #[serde(skip)]
     pub(crate) is_abandoned: bool,
+    /// Whether a cancellation has left its outcome unknown. The ETag tells that too.
+    #[serde(skip)]
+    pub(crate) is_cancelled: bool,
 }
 
 /// The first job of a request. A write's transaction has its id from it.
@@ -305,7 +311,8 @@ impl Jobs {
     pub(super) async fn decode_record(&self, manifest: &Manifest) -> Result<JobRecord> {
         let record = JobRecord::decode(&self.objects.read(manifest, None).try_collect::<BytesMut>().await?)?;
         let is_abandoned = manifest.etag.0.contains(ABANDONED);
-        Ok(JobRecord { is_remembered: is_listed_as_remembered(manifest), is_abandoned, ..record })
+        let is_cancelled = manifest.etag.0.contains(CANCELLED);
+        Ok(JobRecord { is_remembered: is_listed_as_remembered(manifest), is_abandoned, is_cancelled, ..record })
     }
 
     /// Puts a record that no coordinator writes any more. Returns false if the condition does not hold.
@@ -328,7 +335,11 @@ impl Jobs {
         let mut stored = self.objects.store_unnamed_record(name, record.encode()?).await?;
         if let Some(until_ms) = record.kept_until_ms() {
             let mark = if record.is_remembered { REMEMBERED } else { "" };
-            let cause = if record.is_abandoned { ABANDONED } else { "" };
+            let cause = match (record.is_abandoned, record.is_cancelled) {
+                (true, _) => ABANDONED,
+                (false, true) => CANCELLED,
+                (false, false) => "",
+            };
             stored.content.etag = Etag(format!("{}{mark}{cause}{UNTIL}{until_ms}", stored.content.etag));
         }
         Ok(stored)
@@ -359,6 +370,7 @@ mod tests {
             terms: Arc::default(),
             is_remembered: false,
             is_abandoned: false,
+            is_cancelled: false,
         }
     }
 

@@ -204,6 +204,7 @@ impl Jobs {
             repeats: None,
             is_remembered: false,
             is_abandoned: false,
+            is_cancelled: false,
         };
         let origin = JobOrigin::Subquery { is_step: whole.is_step, runs_programs: whole.runs_programs };
         self.start_followed(CoordinatorArgs { jobs: self.clone(), record, writer: None, origin, files: Vec::new() })
@@ -290,6 +291,7 @@ impl Jobs {
             terms,
             is_remembered: false,
             is_abandoned: false,
+            is_cancelled: false,
         })
     }
 

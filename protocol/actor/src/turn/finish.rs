@@ -85,8 +85,8 @@ impl Turn {
                 }
             }
         }
+        self.next.change_owner(owner.clone(), self.may_extend);
         self.apply_effects(outcome.effects, &owner);
-        self.next.owner = owner;
     }
 
     /// Records a call that no client waits for, as a dead letter if it has failed.

@@ -93,7 +93,11 @@ class ActorContext:
         schedule: dict[str, Any]
         if isinstance(cron, str) and every is None:
             schedule = {"Cron": {"pattern": _checked_text(cron), "zone": _checked_text(str(time_zone))}}
-        elif cron is None and isinstance(seconds, (int, float)) and 0.1 <= seconds < ALARM_SECONDS_MAX:
+        elif cron is None and isinstance(seconds, (int, float)):
+            if not 0.1 <= seconds < ALARM_SECONDS_MAX:
+                raise Error(f"{every!r} is no interval for an alarm", "give a finite one of at least 0.1 seconds")
+            if str(time_zone) != "UTC":
+                raise Error("an interval has no time zone", "for times of day, use repeat_alarm(cron='30 2 * * *')")
             schedule = {"Interval": {"ms": round(seconds * 1000)}}
         else:
             hint = "repeat_alarm(3600), with at least 0.1 seconds; or repeat_alarm(cron='30 2 * * *', time_zone='UTC')"

@@ -29,7 +29,7 @@ impl NamedActors {
         while (discarded == 0 || self.ports.clock.now() < until)
             && let Some((request, last_offered)) = next_delivery(&head, from, to)
         {
-            match self.clone().route_letters((request, caller.clone())).await {
+            match self.clone().route_letters((request, head.owner_of_letter(last_offered).clone())).await {
                 Ok(_) => last = last_offered,
                 // The sender may have offered an earlier letter in the same turn.
                 Err(Refusal::Unreadable(letter)) if letter.number <= last => {}

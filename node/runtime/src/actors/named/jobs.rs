@@ -82,9 +82,12 @@ impl NamedActors {
         };
         let mut work = JobWork::Source { source, query: Query::new(title) };
         let task = Capability::task_of(&work);
-        // Only the engine can tell whether a statement writes.
-        if *is_restored && (self.jobs.is_write(&work) || task.is_none() && !self.jobs.capabilities.has_engine()) {
-            let what = "the actor was restored from a backup that was taken while this job ran";
+        // Only the engine can tell whether a statement writes, and it does not look into scripts.
+        let is_script = matches!(request.spec, JobSpec::Script(_));
+        let may_write =
+            || is_script || self.jobs.is_write(&work) || task.is_none() && !self.jobs.capabilities.has_engine();
+        if *is_restored && may_write() {
+            let what = "the actor was restored from a backup that was taken before this job had ended";
             return Ok(JobEnd::Outcome(Err(Error::unknown_outcome(what, "look at what it was to write"))));
         }
         if let (Some(task), Some(code), JobWork::Source { source, .. }) = (task, job.class.code.shipped(), &mut work) {
@@ -93,7 +96,7 @@ impl NamedActors {
         let mut id = [0; 16];
         let seed = format!("attempt {attempt} at job {} of {}", job.id, job.actor);
         blake3::Hasher::new().update(seed.as_bytes()).finalize_xof().fill(&mut id);
-        let attempt = (!matches!(request.spec, JobSpec::Script(_))).then_some(*attempt);
+        let attempt = (!is_script).then_some(*attempt);
         self.jobs.run_actor_job(owner, &work, RequestId::from_bytes(id), attempt).await
     }
 

@@ -80,8 +80,8 @@ impl NamedActors {
                 let summaries: Vec<_> = stream::iter(summaries).buffered(READ_AT_ONCE).try_collect().await?;
                 page.actors.extend(summaries.into_iter().flatten());
                 page.more = more || page.actors.len() >= PAGE as usize;
-                // A client continues after the last name that it has got, so a page must not consist of removed actors.
-                if !more || !page.actors.is_empty() || after.is_none() {
+                // Removed actors take no room in a page.
+                if !more || page.actors.len() >= PAGE as usize || after.is_none() {
                     break;
                 }
             }

@@ -78,7 +78,7 @@ impl Activation {
         }
         for (request, last) in receivers.into_iter().filter_map(|to| next_delivery(head, &self.name, to)) {
             let to = request.name.clone();
-            let asked = (request, head.owner.clone());
+            let asked = (request, head.owner_of_letter(last).clone());
             let (actors, myself) = (self.actors.clone(), self.myself.clone());
             self.delivering.insert(to.clone());
             self.actors.spawn("actor letters", async move {

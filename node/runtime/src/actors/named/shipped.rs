@@ -51,7 +51,7 @@ impl NamedActors {
         if let Some(ActorCode::Program(program)) = request.creation.as_ref().map(|creation| &creation.class.code) {
             return match self.pin_program(request.name.bucket(), &program.file).await {
                 // The client then uploads it.
-                Err(error) if error.class() == ErrorClass::User => Err(Refusal::Rejected(error)),
+                Err(error) if is_lasting(&error) => Err(Refusal::Rejected(error)),
                 pin => pin.map(Some).map_err(Refusal::Failed),
             };
         }
@@ -128,5 +128,19 @@ impl Activation {
 
 /// No problem with code rejects a request for good, because that would drop letters.
 fn refusal_for(error: Error) -> Refusal {
-    if error.class() == ErrorClass::Retry { Refusal::Failed(error) } else { Refusal::Unfit(error) }
+    if error.class() == ErrorClass::Retry || is_contended(&error) {
+        Refusal::Failed(error)
+    } else {
+        Refusal::Unfit(error)
+    }
+}
+
+/// Whether pinning the code would fail in the same way again.
+fn is_lasting(error: &Error) -> bool {
+    error.class() == ErrorClass::User && !is_contended(error)
+}
+
+/// Several peers renew one code record, and the death of one can leave another's write in doubt.
+fn is_contended(error: &Error) -> bool {
+    error.is_in_doubt() || matches!(error, Error::Conflict { .. })
 }

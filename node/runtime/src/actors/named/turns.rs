@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use shoal_actor::{Activity, ActorCode, Creation, FinishedTurn, Head, Outcome, Turn, TurnRefusal};
+use shoal_actor::{Activity, ActorCode, Creation, FinishedTurn, Head, Outcome, Turn, TurnRefusal, UnreadableLetter};
 use shoal_types::Error;
 
 use super::activation::{Activation, Waiting};
@@ -47,7 +47,7 @@ impl Activation {
             && let Some(at) = requests.iter().position(|it| it.request.creation.is_some() && !it.is_for_removed)
         {
             if let Some(failure) = Box::pin(self.create(&requests[at])).await? {
-                requests.remove(at).answer(failure);
+                self.answer_early(requests.remove(at), failure);
             }
         }
         let mut at = 0;
@@ -60,10 +60,26 @@ impl Activation {
                     continue;
                 }
             };
-            requests.remove(at).answer(answer);
+            self.answer_early(requests.remove(at), answer);
         }
         self.adopt_newer_code(requests).await?;
         self.run_calls(requests, is_fresh).await
+    }
+
+    /// Answers a request that no turn takes. Letters that have already run are not rejected with the later ones: the
+    /// sender drops them, and offers the others again.
+    fn answer_early(&self, waiting: Waiting, answer: HostAnswer) {
+        let answer = match (answer, &waiting.request.work, &self.stored) {
+            (Err(Refusal::Rejected(error)), ActorWork::Letters(delivery), Some(stored)) => {
+                match stored.head.first_after_taken(delivery) {
+                    Some(number) => Err(Refusal::Unreadable(UnreadableLetter { number, reason: error.to_string() })),
+                    None if stored.head.has_taken(delivery) => Ok(self.answer(false, Vec::new())),
+                    None => Err(Refusal::Rejected(error)),
+                }
+            }
+            (answer, ..) => answer,
+        };
+        waiting.answer(answer);
     }
 
     fn mismatch(&self, Waiting { request, is_for_removed, .. }: &Waiting) -> Option<Error> {

@@ -60,6 +60,8 @@ impl CoordinatorState {
         report.merge(&self.planning_report);
         let may_be_made = self.record.is_durable && failure.as_ref().is_none_or(Error::is_unknown_outcome);
         self.record.is_remembered = may_be_made && self.record.options.request_id.is_some() && self.is_write();
+        self.record.is_cancelled = failure.as_ref().is_some_and(Error::is_unknown_outcome)
+            && matches!(self.interruption, Some((Error::Cancelled, _)));
         let mut graph = self.graph();
         graph.stages.iter_mut().for_each(|stage| stage.progress.running = 0);
         let ending = Arc::new(JobEnding { details, report, failure, answer, key: self.record.key(), graph });

@@ -36,6 +36,13 @@ impl Jobs {
     ) -> Result<JobEnd> {
         let mut tries = 0;
         loop {
+            // A write of unknown outcome would run again.
+            if let Some((earlier, _)) = self.read_record(self.new_job_id(Some(request))).await?
+                && let Some(failure) =
+                    earlier.ending().and_then(|it| it.failure.clone()).filter(|_| earlier.is_cancelled)
+            {
+                return Ok(JobEnd::Outcome(Err(failure)));
+            }
             let job = match self.submit_actor_job(caller, work, request).await {
                 Ok(job) => job,
                 Err(error) => match self.read_record(self.new_job_id(Some(request))).await? {
@@ -51,6 +58,10 @@ impl Jobs {
             // Only the record tells whether the job has failed, or this peer has lost sight of it.
             let Some((record, _)) = self.read_record(job).await? else { return Err(error) };
             tries += 1;
+            // The key that adopts the job submits the same attempt, which commits at most once.
+            if record.is_unsettled() && !record.is_cancelled && attempt.is_some() && self.has_ended_key(caller).await? {
+                return Ok(JobEnd::Postponed(error));
+            }
             if !record.is_unsettled() || tries == SETTLING_TRIES {
                 return self.judge_attempt(&record, error, attempt).await;
             }
@@ -125,12 +136,16 @@ impl Jobs {
         let Some(attempt) = attempt.filter(|_| !failure.is_unknown_outcome() && !failure.is_in_doubt()) else {
             return Ok(JobEnd::Outcome(Err(failure.clone())));
         };
-        let has_lost_key = match record.caller.key() {
-            Some(key) => self.keys.ending_of(key).await?.is_some(),
-            None => false,
-        };
+        let has_lost_key = self.has_ended_key(&record.caller).await?;
         let is_retried = has_lost_key || may_pass(failure) && attempt + 1 < ATTEMPTS_MAX;
         Ok(if is_retried { JobEnd::Retry } else { JobEnd::Outcome(Err(failure.clone())) })
+    }
+
+    async fn has_ended_key(&self, caller: &Caller) -> Result<bool> {
+        match caller.key() {
+            Some(key) => Ok(self.keys.ending_of(key).await?.is_some()),
+            None => Ok(false),
+        }
     }
 }
 

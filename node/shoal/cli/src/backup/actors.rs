@@ -19,6 +19,12 @@ pub(crate) fn has_actors(steps: &[Vec<BackupRecord>]) -> bool {
     steps.iter().flatten().any(|record| actor_name(&record.key).is_some())
 }
 
+/// Returns the prefix that pauses the restored actors of `prefix`, without those whose names only begin alike.
+pub(crate) fn pause_prefix(steps: &[Vec<BackupRecord>], prefix: &str) -> String {
+    let is_actor = steps.iter().flatten().any(|record| actor_name(&record.key) == Some(prefix));
+    if is_actor || prefix.is_empty() || prefix.ends_with('/') { prefix.to_owned() } else { format!("{prefix}/") }
+}
+
 /// Whether the head in the mesh is a later state of the saved actor, and not another actor of the same name.
 pub(super) async fn is_same_actor(
     client: &Client,

@@ -38,9 +38,9 @@ enum KeyCommand {
         #[command(flatten)]
         target: Target,
     },
-    /// Remove a key. Its jobs, transfers, materialized views and connectors stop.
+    /// Remove a key. Its jobs, transfers, materialized views, connectors and actors' alarms stop.
     Rm(RmArgs),
-    /// Give a key the materialized views, sinks and sources of another.
+    /// Give a key the materialized views, sinks, sources and scheduled work of another.
     Adopt(AdoptArgs),
 }
 

@@ -4,7 +4,7 @@ use shoal_actor::{HoldChange, HoldKind};
 use shoal_gateway::Client;
 use shoal_runtime::RestoredStream;
 
-use crate::backup::actors::{actors_that_need_keys, has_actors};
+use crate::backup::actors::{actors_that_need_keys, has_actors, pause_prefix};
 use crate::backup::check::check;
 use crate::backup::folder::BackupFolder;
 use crate::backup::listing::print_contents;
@@ -105,6 +105,8 @@ struct RestoreReport {
     /// The restored actors whose alarms, unsent messages or jobs belong to keys that were not restored.
     actors_without_keys: Vec<String>,
     actors_paused: bool,
+    #[serde(skip)]
+    paused_prefix: String,
     /// The views and external tables that were restored under a new name, with unchanged definitions.
     renamed_views: Vec<String>,
     /// What the backup lacks.
@@ -162,6 +164,7 @@ impl RestoreArgs {
         let RestorePlan { mut steps, paused, sinks_left_out, mut actors_left_out, renamed_views } =
             selection.plan(std::mem::take(&mut snapshot.records))?;
         let (includes_actors, prefix) = (has_actors(&steps), selection.actor_prefix());
+        let paused_prefix = pause_prefix(&steps, &prefix);
         skip_present(&client, folder, &mut steps, selection.destination(), self.resume).await?;
         if self.only.is_some() {
             actors_left_out.extend(skip_living_actors(&client, &mut steps, &prefix).await?);
@@ -186,7 +189,7 @@ impl RestoreArgs {
             restore_settings(&client, &snapshot).await?;
         }
         let actors_paused = includes_actors && self.pause_actors;
-        let pause = actors_paused.then(|| pause_of(&prefix));
+        let pause = actors_paused.then(|| pause_of(&paused_prefix));
         for change in pause.into_iter().chain(includes_actors.then_some(HoldChange::EndRestore { prefix })) {
             persistently(|| client.change_actor_holds(&change)).await.inspect_err(|_| say(RESUME_HINT))?;
         }
@@ -200,6 +203,7 @@ impl RestoreArgs {
             actors_left_out,
             actors_without_keys,
             actors_paused,
+            paused_prefix,
             renamed_views,
             lost,
         })
@@ -265,7 +269,8 @@ fn say_what_is_left(report: &RestoreReport) {
         say("hint: give them to a new key with: shoal key adopt NEW --from OLD; shoal actor ls --json names the keys");
     }
     if report.actors_paused {
-        say("the actors are paused; start their alarms, messages and jobs with: shoal actor resume");
+        let command = format!("shoal actor resume {}", report.paused_prefix);
+        say(format!("the actors are paused; start their alarms, messages and jobs with: {}", command.trim_end()));
     }
     if !report.renamed_views.is_empty() {
         let views = join_first_names(&report.renamed_views);

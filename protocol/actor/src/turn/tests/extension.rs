@@ -171,3 +171,26 @@ fn a_head_keeps_the_old_format_while_an_old_peer_may_host_it() {
         Some(false)
     );
 }
+
+#[test]
+fn an_unsent_letter_keeps_the_key_of_the_call_that_has_sent_it() {
+    let (id, rights) = (shoal_types::KeyId::from_bytes([1; 10]), shoal_types::Rights::default());
+    let key = shoal_types::Key { id, name: "narrow".parse().unwrap(), rights, created_ms: 0, expires_ms: None };
+    let (narrow, to, mut head) = (Caller::Key(key.into()), name("b/to"), new_head());
+    let letter = Letter { to: to.clone(), class: class(), arguments: None, message: "m".into() };
+    let sends = with(Effects { letters: vec![letter], ..Effects::default() });
+    let callers = [&narrow, &narrow, &Caller::Owner, &narrow];
+    for (at, caller) in (1..).zip(callers) {
+        let batch = batch(&head, at, 1, "");
+        run_with(&mut head, &sends, |turn| turn.add_batch(&batch, caller));
+    }
+    call(&mut head, 9, &with(Effects::default()));
+    let mut sent = Vec::new();
+    while let Some((delivery, _)) = head.delivery(&name("b/x"), &to) {
+        let (first, last) = (delivery.messages[0].0, delivery.messages.last().unwrap().0);
+        sent.push((head.owner_of_letter(first).clone(), delivery.messages.len()));
+        run_with(&mut head, &sends, |turn| turn.delivered(&to, last, None));
+    }
+    assert_eq!(sent, [(narrow.clone(), 2), (Caller::Owner, 1), (narrow, 1)]);
+    assert!(head.extension.letter_owners.is_empty());
+}
