@@ -41,6 +41,10 @@ print(sc.appName, sc.parallelize("a", 1).map(hash).first() == hash("a"))
 """
 
 
+def test_an_rdd_keeps_the_versions_of_its_tables(tmp_path):
+    assert owner(tmp_path).run("spark", "--", sys.executable, str(CLASSIC / "rdd_versions.py")).split() == ["kept"]
+
+
 def test_functions_capture_variables_and_hash_keys_as_in_spark(tmp_path):
     user = owner(tmp_path, COLOUR="red", TZ="Asia/Tokyo")
     printed = user.run("spark", "--", sys.executable, str(CLASSIC / "captures.py"))

@@ -91,3 +91,14 @@ def test_a_function_runs_again_when_its_peer_is_killed(tmp_path: Path) -> None:
         finally:
             gate.touch()
         assert total.result(PATIENCE_SECONDS)[0][0] == 599 * 600
+
+
+def test_a_series_of_numpy_bytes_is_not_cut_at_a_zero(spark):
+    def digests(batches):
+        import numpy
+        import pandas
+
+        for batch in batches:
+            yield pandas.DataFrame(numpy.full((len(batch), 1), b"a\0b"), columns=["digest"]).astype("S3")
+
+    assert spark.range(1).mapInPandas(digests, "digest binary").collect() == [(b"a\0b",)]

@@ -53,6 +53,7 @@ impl PlanRunner {
             let batches = self.column_values(&values).await?;
             fill_values(&mut query, &batches)?;
         }
+        Box::pin(self.pin_versions(&mut query)).await?;
         Ok(query)
     }
 

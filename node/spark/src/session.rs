@@ -38,6 +38,7 @@ use crate::cache::Caches;
 use crate::listings::Listing;
 use crate::lock;
 use crate::repeats::Commands;
+use crate::tables::PinnedVersion;
 
 pub(crate) struct Session {
     /// Chosen by the client.
@@ -64,6 +65,8 @@ pub(crate) struct SessionState {
     pub listings: Findings<Listing>,
     /// The values that `pivot` and its kin have made columns of.
     pub column_values: Findings<Vec<RecordBatch>>,
+    /// The versions of the tables that RDDs read.
+    pub table_versions: Findings<PinnedVersion>,
     pub commands: Commands,
     views: TemporaryViews,
     first_views: FirstViews,
@@ -81,6 +84,7 @@ impl Session {
             caches: Caches::new(),
             listings: Findings::new(),
             column_values: Findings::new(),
+            table_versions: Findings::new(),
             commands: Commands::default(),
             views: TemporaryViews::new(),
             first_views: FirstViews::new(),

@@ -11,6 +11,7 @@ mod json_rows;
 mod load_data;
 mod maintenance;
 mod partitions;
+mod pinned_versions;
 mod reports;
 mod settings;
 mod show;
@@ -24,6 +25,7 @@ use shoal_spark_plan::{
 use shoal_spark_resolver::plain_path;
 use shoal_types::{Error, RequestId, Result, shown_url};
 
+pub(crate) use self::pinned_versions::PinnedVersion;
 pub(crate) use self::settings::is_delta_setting;
 pub(crate) use self::writes::OVERWRITE_MODE;
 use crate::answer::LocalTable;

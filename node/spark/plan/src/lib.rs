@@ -45,7 +45,7 @@ pub use plan::{EXPRESSION_DEPTH_MAX, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, Relati
 pub use query::{AnsiMode, Query, Settings};
 pub use relation::{
     Aggregate, FormatOptions, Grouping, Join, JoinType, PARTITION_ID_CALL, Pivot, Read, Relation, RelationKind,
-    SetOperation, SetOperator, Statistic, Unpivot,
+    SetOperation, SetOperator, Statistic, TABLE_VERSIONS_HINT, Unpivot,
 };
 pub use row_change::{ChangeClause, ChangePart, ChangeTarget, ClauseEffect, ClauseRows, MergeSource, RowChange};
 pub use stored_definition::{ExternalTable, StoredDefinition, ViewSettings};

@@ -14,6 +14,9 @@ pub const PARTITION_ID_CALL: &str = "direct shuffle partition id";
 /// The options of a reader or a writer. The keys are in lower case.
 pub type FormatOptions = BTreeMap<String, String>;
 
+/// The tables below this hint keep the versions that they had at its first request. `df.rdd` adds it.
+pub const TABLE_VERSIONS_HINT: &str = "versions of tables";
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Relation {
     /// The client's id of the DataFrame.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use shoal_spark_plan::{
     Aggregate, Expression, Grouping, Join, JoinType, Pivot, RelationKind, SetOperation, SetOperator, Statistic,
-    StreamStep, Unpivot, unsupported,
+    StreamStep, TABLE_VERSIONS_HINT, Unpivot, unsupported,
 };
 use shoal_types::Result;
 
@@ -109,6 +109,13 @@ impl PlanDecoder<'_> {
                 partitions: partitions(it.num_partitions)?,
                 by: self.expressions(it.partition_exprs)?,
             },
+            Kind::Hint(it) if it.name == TABLE_VERSIONS_HINT => {
+                // The same DataFrame reads the latest versions outside the hint, so the two share no relation.
+                let outside = std::mem::take(&mut self.relations);
+                let input = self.relation(it.input);
+                self.relations = outside;
+                R::Hint { input: input?, name: it.name, parameters: Vec::new() }
+            }
             Kind::Hint(it) => {
                 R::Hint { input: self.relation(it.input)?, name: it.name, parameters: self.expressions(it.parameters)? }
             }

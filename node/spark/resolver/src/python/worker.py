@@ -229,7 +229,8 @@ class Function:
             columns = [self.from_pandas(result.iloc[:, at], field.dataType) for at, field in enumerate(returns)]
             return pa.StructArray.from_arrays(columns, fields=list(wanted))
         check_type(result, pandas.Series)
-        if isinstance(result.dtype, pandas.CategoricalDtype):
+        # Arrow would cut NumPy's bytes at their first zero.
+        if isinstance(result.dtype, pandas.CategoricalDtype) or str(result.dtype).startswith("|S"):
             result = result.astype(object)
         series = pandas_types._create_converter_from_pandas(returns, timezone=self.time_zone)(result)
         mask = None if hasattr(series.array, "__arrow_array__") else series.isnull()

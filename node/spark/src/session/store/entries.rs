@@ -24,6 +24,7 @@ use crate::repeats::CommandProgress;
 use crate::session::first_views::FoundView;
 use crate::session::{ChargedValue, FindingKey, Session, SessionState};
 use crate::streaming::StoredQuery;
+use crate::tables::PinnedVersion;
 
 /// With the stamp of its value, or a hash of that.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -60,6 +61,7 @@ pub(crate) enum Entry {
     CachedRows(Fingerprint, StoredRows),
     Command(RequestId, CommandProgress),
     StreamingQuery(StoredQuery),
+    TableVersion(FindingKey, PinnedVersion),
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -124,6 +126,7 @@ impl Session {
             caches,
             listings,
             column_values,
+            table_versions,
             commands,
             views,
             first_views,
@@ -143,6 +146,7 @@ impl Session {
         all.add_all(column_values.iter(), |key, batches| {
             Ok(Entry::ColumnValues(key, LocalTable { fields: Vec::new(), batches: batches.clone() }.encode_whole()?))
         });
+        all.add_all(table_versions.iter(), |key, version| Ok(Entry::TableVersion(key, version.clone())));
         all.add_all(views, |name, view| Ok(Entry::View(ViewPlace::Session(name), StoredView::of(view))));
         let own = global_views.iter().filter(|(_, view)| self.memory.holds(view));
         all.add_all(own, |name, view| Ok(Entry::View(ViewPlace::Global(name), StoredView::of(view))));
@@ -214,6 +218,9 @@ impl Session {
                 }
                 Entry::Command(request, progress) => state.commands.note(request, progress),
                 Entry::StreamingQuery(query) => self.operations.streams.add_lost(query),
+                Entry::TableVersion(key, version) => {
+                    state.table_versions.add(key, memory.hold_as(stamp, version, bytes)?, bytes);
+                }
             }
         }
         Ok(())
