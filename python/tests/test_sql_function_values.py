@@ -20,6 +20,8 @@ PANDAS = " PARAMETER STYLE PANDAS"
 LIST = "kept = []\ndef h(x):\n kept[:] = [x]\n return kept"
 BUFFER = "import numpy\nkept = numpy.zeros(1, 'int32')\ndef h(x):\n kept[:] = x\n return kept"
 NANOSECONDS = "import numpy; return numpy.datetime64('2026-01-02', 'ns')"
+DIGESTS = r"import numpy, pandas; digests = numpy.array([b'a\0b'] * len(x)); return "
+DIGEST = b"a\0b"
 DAY = datetime.datetime.fromisoformat("2026-01-02")
 
 # The parameter, the result, the source, the argument, and the values. `i` is 1 and 2; `big` is BIG and NULL.
@@ -48,6 +50,10 @@ CASES: list[tuple[str, str, str, str, list[Any]]] = [
     ("INT", "INT[]", "yield from range(x)", "i", [[0], [0, 1]]),
     ("INT", "STRUCT<Size INT>", "return {'Size': x}", "i", [{"size": 1}, {"size": 2}]),
     ("INT", "TIMESTAMP", NANOSECONDS, "i", [DAY, DAY]),
+    ("INT", "BLOB" + PANDAS, DIGESTS + "digests", "i", [DIGEST] * 2),
+    ("INT", "BLOB" + PANDAS, DIGESTS + "pandas.Series(digests)", "i", [DIGEST] * 2),
+    ("INT", "BLOB[]" + PANDAS, DIGESTS + "digests.reshape(-1, 1)", "i", [[DIGEST]] * 2),
+    ("INT", "TEXT" + PANDAS, DIGESTS + "digests.astype(str)", "i", [DIGEST.decode()] * 2),
 ]
 
 

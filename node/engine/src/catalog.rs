@@ -24,7 +24,7 @@ mod session_view;
 mod view;
 mod view_binding;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -63,6 +63,8 @@ pub(crate) struct Catalog<'a> {
     /// The statement changes it as it is planned.
     session: Option<Mutex<Session>>,
     planned_entries: Mutex<Vec<private_changes::PlannedEntry>>,
+    /// The warnings for the client of a session.
+    warnings: Mutex<BTreeSet<String>>,
 }
 
 #[derive(Clone)]
@@ -115,6 +117,7 @@ impl<'a> Catalog<'a> {
             checked_views,
             session: None,
             planned_entries,
+            warnings: Mutex::default(),
         }
     }
 
@@ -173,7 +176,17 @@ impl<'a> Catalog<'a> {
     }
 
     async fn view_entry(&self, folder: &str) -> Result<Option<CatalogEntry>> {
-        let found = ViewDefinition::read(self.store()?, folder).await?;
+        let mut found = ViewDefinition::read(self.store()?, folder).await?;
+        while let Some((view, file)) = found.as_ref().filter(|(view, _)| view.awaits_decision) {
+            let id = view.created_by.as_deref().unwrap_or_default();
+            Box::pin(self.stored_log(folder)?.await_decision(id, &self.planner.delta_snapshots)).await?;
+            // A rollback removes the view before the mark.
+            let again = ViewDefinition::read(self.store()?, folder).await?;
+            if again.as_ref().is_some_and(|(_, again)| again.etag == file.etag) {
+                break;
+            }
+            found = again;
+        }
         Ok(found.map(|(view, file)| CatalogEntry::View(view.into(), file.into())))
     }
 

@@ -13,6 +13,7 @@ mod exact_arithmetic;
 mod functions;
 mod iceberg_options;
 mod outer_references;
+mod plan_warnings;
 mod registry;
 mod sql;
 mod table_options;
@@ -34,6 +35,7 @@ pub use self::functions::FrontEndFunctions;
 pub(crate) use self::functions::FunctionTables;
 pub(crate) use self::iceberg_options::IcebergOptions;
 pub(crate) use self::outer_references::OuterReferences;
+pub(crate) use self::plan_warnings::PlanWarnings;
 pub(crate) use self::registry::FrontEnds;
 pub(crate) use self::sql::{QueryDerivation, SqlQuery};
 pub use self::table_options::{ChangeShape, TableOptions};
@@ -95,6 +97,12 @@ pub trait ParsedQuery: Send + Sync {
     #[doc(hidden)]
     fn heeds(&self, column: &SpelledColumn) -> bool {
         !column.is_plain() && !column.is_stored
+    }
+
+    /// Whether strings that spell one date in a local way are one key, however the query uses their column.
+    #[doc(hidden)]
+    fn merges_equal_dates(&self) -> bool {
+        false
     }
 
     /// Whether its values meet by Shoal's table of conversions, and its answer tells the spellings of its columns.

@@ -85,7 +85,9 @@ pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled
 pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use context::PlannedJob;
 pub(crate) use delta_table::FileSelection;
-pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment, with_answer_metadata};
+pub(crate) use fragment::{
+    Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment, with_answer_metadata, with_warnings,
+};
 pub(crate) use logical_plan::TableOpener;
 pub use long_chains::{is_deep_expression, split_deep_projections};
 pub(crate) use oversized_broadcasts::PlanIdentity;
@@ -107,6 +109,7 @@ use self::physical_rules::finish_physical_plan;
 use self::reuse_stages::ReusedStages;
 use self::stage_draft::StageDraft;
 use self::text_columns::OutputSpellings;
+use crate::front_end::PlanWarnings;
 use crate::session::set_broadcast_by_estimate;
 
 /// Workers take no longer fragment.
@@ -117,6 +120,7 @@ const FRAGMENT_BYTES_MAX: usize = 128 << 20;
 struct PlanFindings {
     pipes: BTreeSet<ProgramNeeds>,
     answer_spellings: Option<String>,
+    warnings: BTreeSet<String>,
 }
 
 impl Planner {
@@ -181,6 +185,7 @@ impl Planner {
         if let Some(spellings) = found.answer_spellings {
             planned.job = with_answer_metadata(planned.job, SPELLINGS_KEY, spellings)?;
         }
+        planned.job = with_warnings(planned.job, found.warnings)?;
         if planned.job.stages.iter().any(|stage| stage.fragment.len() > FRAGMENT_BYTES_MAX) {
             let what = format!("a stage's plan has more than {} MiB", FRAGMENT_BYTES_MAX >> 20);
             return Err(Error::invalid(what, "rows that come with a query are part of it: put them into a file"));
@@ -203,6 +208,7 @@ impl Planner {
         check_cancelled()?;
         found.pipes = pipe::needs_of_pipes(&logical).map_err(planning_error)?;
         found.answer_spellings = OutputSpellings::of(&state).filter(|_| matches!(sink, Sink::Answer));
+        found.warnings = PlanWarnings::of(&state);
         let has_pipes = !found.pipes.is_empty();
         if has_pipes {
             // Describing a query submits no job, and may yet run a part of it.

@@ -65,6 +65,9 @@ pub(crate) fn settings() -> SessionConfig {
     options.optimizer.prefer_existing_union = true;
     options.optimizer.enable_sort_pushdown = false;
 
+    // The check refuses `DISTINCT ON` over a column that cannot be NULL, because its `first_value` could be.
+    options.execution.skip_physical_aggregate_schema_check = true;
+
     options.optimizer.prefer_hash_join = true;
     // A shuffle spreads dense keys over its partitions. An array of them is still faster than a hash table.
     options.execution.perfect_hash_join_min_key_density = 0.06;

@@ -44,6 +44,7 @@ mod schema_evolution;
 mod show_create;
 mod show_tables;
 mod split_merge;
+mod stored_spellings;
 mod stored_types;
 mod summarize;
 mod table_statement;

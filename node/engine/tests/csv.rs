@@ -14,11 +14,7 @@ fn meshes() -> [Arc<Mesh>; 2] {
 }
 
 fn lines(answer: &Answer) -> Vec<String> {
-    let mut text = Vec::new();
-    let mut writer = arrow::csv::WriterBuilder::new().with_header(false).build(&mut text);
-    answer.batches.iter().for_each(|batch| writer.write(batch).unwrap());
-    drop(writer);
-    String::from_utf8(text).unwrap().lines().map(str::to_owned).collect()
+    answer.lines()
 }
 
 /// Puts files into meshes of several kinds, and compares the rows that a query gives.

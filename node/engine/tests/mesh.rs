@@ -69,6 +69,19 @@ impl Answer {
         arrow::util::pretty::pretty_format_batches(&self.batches).unwrap().to_string()
     }
 
+    /// All rows in their order, as lines of CSV.
+    pub(super) fn lines(&self) -> Vec<String> {
+        let mut text = Vec::new();
+        let mut writer = arrow::csv::WriterBuilder::new().with_header(false).build(&mut text);
+        self.batches.iter().for_each(|batch| writer.write(batch).unwrap());
+        drop(writer);
+        String::from_utf8(text).unwrap().lines().map(str::to_owned).collect()
+    }
+
+    pub(super) fn warning(&self) -> Option<&str> {
+        self.schema.metadata().get(Session::WARNING_KEY).map(String::as_str)
+    }
+
     /// Whether it ran in one task only because it could not be cut.
     pub(super) fn is_whole(&self) -> bool {
         self.plan.stages.len() == 1 && self.plan.stages[0].title == "the whole query"
@@ -176,6 +189,11 @@ impl Mesh {
 
     pub(super) async fn sql(self: &Arc<Self>, sql: &str) -> Result<Answer> {
         self.query(Query::new(sql)).await
+    }
+
+    /// Returns the rows of a statement that must succeed.
+    pub(super) async fn lines(self: &Arc<Self>, sql: &str) -> Vec<String> {
+        self.sql(sql).await.unwrap_or_else(|error| panic!("{sql}: {error}")).lines()
     }
 
     /// Plans and runs a query, again while the engine learns from what went wrong.

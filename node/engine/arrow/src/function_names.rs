@@ -29,6 +29,9 @@ pub const CHOOSING_FUNCTIONS: [&str; 6] = ["coalesce", "nvl", "ifnull", "nullif"
 /// The operator behind arithmetic on ranks or lengths, which makes them signed there.
 pub const SIGNED: &str = "signed";
 
+/// Writes a number with a decimal comma, and passes other values on.
+pub const DECIMAL_COMMA: &str = "__decimal_comma";
+
 /// The functions that take JSON as a document.
 pub const JSON_MERGE: &str = "__json_merge";
 pub const JSON_CANONICAL: &str = "__json_canonical";

@@ -60,7 +60,7 @@ impl DeltaLog {
 
     /// Like [`DeltaLog::latest`], after a commit to several tables, or a rename from or to this folder, has ended. If
     /// that was interrupted, this finishes it.
-    pub async fn latest_settled(&self, cache: &SnapshotCache) -> Result<Option<Arc<Snapshot>>> {
+    pub async fn latest_even_undecided(&self, cache: &SnapshotCache) -> Result<Option<Arc<Snapshot>>> {
         let (latest, has_log) = self.look_up(cache).await?;
         if let Some(held) = latest.as_ref().filter(|it| it.open_entries > 0) {
             // It is left to a caller that may write its tables.

@@ -17,6 +17,7 @@
 //! | `statistics`, `partition`, `change_data` | describe a new file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
 //! | `joint_commit`, `intent` | commit to several tables, all or none |
+//! | `undecided` | guards a new name until its commit is decided |
 //! | `rename`, `relative_path` | moves a table with its history |
 //! | `pending` | keeps the entries of a transaction of several statements, and joins them |
 //! | `clone` | gives a table the files of another |
@@ -28,7 +29,7 @@
 //! | `origin` | tells how a table was created, also after a cleanup |
 //! | `folder_walk` | lists a folder without its large subfolders |
 //! | `contents`, `vacuum` | tell a table's files from others, and delete the unused ones |
-//! | `drop_table`, `trash`, `undrop` | drop tables, keep them for a time, and bring them back |
+//! | `drop_table`, `trash`, `replaced_table`, `undrop` | drop tables, keep them for a time, and bring them back |
 //! | `restore` | brings back an earlier version, and finds lost files |
 //!
 //! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
@@ -66,6 +67,7 @@ mod progress;
 mod protocol;
 mod relative_path;
 mod rename;
+mod replaced_table;
 mod replay;
 mod restore;
 mod rules;
@@ -78,6 +80,7 @@ mod stream_source;
 mod tests;
 mod transaction;
 mod trash;
+mod undecided;
 mod undrop;
 mod vacuum;
 
@@ -106,6 +109,7 @@ pub use statistics::{file_statistics, statistics_of_columns};
 pub use stream_source::{BatchLimit, DeltaPosition, DeltaSlice, RemovalPolicy};
 pub use transaction::{Isolation, PartitionTest, PartitionValues, Transaction};
 pub use trash::{DroppedTable, Trash};
+pub use undecided::DecidingStep;
 
 /// The former name of [`StreamProgress`].
 #[deprecated(note = "use `StreamProgress`")]

@@ -77,6 +77,15 @@ impl TableMetadata {
         self.clone().with_fields(fields.collect::<Result<_>>()?)
     }
 
+    /// Returns the definition in which a key of a column's metadata has this text, or is absent.
+    pub fn with_column_text(&self, column: usize, key: &str, text: Option<String>) -> Result<Self> {
+        let mut fields = self.row_type()?.fields().to_vec();
+        if let Some(field) = fields.get_mut(column) {
+            field.set_text(key, text);
+        }
+        self.clone().with_fields(fields)
+    }
+
     /// The same definition for another table, which the statement `id` creates.
     pub(crate) fn renewed(&self, id: &str) -> Self {
         Self { id: uuid_of(id), name: None, created_ms: None, ..self.clone() }

@@ -12,6 +12,7 @@ use crate::actions::{Actions, CommitInfo, FileAction};
 use crate::kernel::{Kernel, ROOT};
 use crate::log::{LOG_FOLDER, LogAnchor, LogListing};
 use crate::protocol::Protocol;
+use crate::undecided::NewName;
 use crate::{DeltaLog, Snapshot, TableMetadata};
 
 /// A row of the kernel's list of files.
@@ -49,6 +50,7 @@ impl DeltaLog {
         let mut snapshot =
             Snapshot::new(self.folder(), (version, LogAnchor::of(file), timestamp_ms), protocol, metadata, files);
         (snapshot.local_hash, snapshot.open_entries) = (local_hash, info.open_entries());
+        snapshot.new_name = NewName::of(&info);
         Ok(Some(snapshot))
     }
 

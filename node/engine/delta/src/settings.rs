@@ -138,6 +138,11 @@ impl TableMetadata {
         self.setting(DROP_RETENTION).map_or(Ok(DAY_MS), |value| duration_ms(DROP_RETENTION, &value))
     }
 
+    /// Whether the table itself says how long it can be undropped.
+    pub fn has_drop_retention(&self) -> bool {
+        self.setting(DROP_RETENTION).is_some()
+    }
+
     /// The value of a property, in lowercase.
     pub(crate) fn setting(&self, key: &str) -> Option<String> {
         let alike = || self.properties.iter().find(|(its, _)| its.eq_ignore_ascii_case(key));

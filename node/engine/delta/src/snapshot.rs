@@ -9,6 +9,7 @@ use shoal_types::{Error, Result};
 
 use crate::log::{LogAnchor, VersionEntry};
 use crate::protocol::Protocol;
+use crate::undecided::NewName;
 use crate::{ColumnMapping, DataFile, DeltaLog, TableMetadata};
 
 /// How many places of removed files are remembered, beyond one for each live file.
@@ -32,6 +33,7 @@ pub struct Snapshot {
     pub(crate) located: Option<Arc<Mutex<HashMap<String, StoredFile>>>>,
     /// How many of its last entries belong to an intent. They change nothing.
     pub(crate) open_entries: u64,
+    pub(crate) new_name: Option<Arc<NewName>>,
     folder: String,
     file_index: FileIndexSlot,
 }
@@ -65,6 +67,7 @@ impl Snapshot {
             local_hash: None,
             located,
             open_entries: 0,
+            new_name: None,
             folder,
             file_index,
         };
@@ -111,7 +114,7 @@ impl Snapshot {
         for entry in entries {
             (next.version, next.timestamp_ms) = (entry.version, entry.timestamp_ms());
             (next.anchor, next.local_hash) = (LogAnchor::of(&entry.file), entry.local_hash);
-            next.open_entries = entry.actions.info.open_entries();
+            (next.open_entries, next.new_name) = (entry.actions.info.open_entries(), None);
             for remove in entry.actions.removed {
                 let key = (log.decode_path(&remove.path)?, remove.deletion_vector);
                 added.remove(&key);

@@ -11,6 +11,7 @@ use crate::actions::Actions;
 use crate::intent::JOINT_VERSIONS;
 use crate::log::LogAnchor;
 use crate::protocol::{DROPPED, Protocol};
+use crate::undecided::AWAITS_DECISION;
 use crate::{
     ColumnMapping, DataFile, DeltaLog, JointVersion, NewFile, PendingPlace, Snapshot, StreamProgress, TableMetadata,
 };
@@ -44,6 +45,9 @@ pub struct Transaction {
     /// The tables that are created just before it, by the same commit of several statements.
     #[serde(skip)]
     pub created: Vec<JointVersion>,
+    /// Whether it creates a table before the commit of its statements is decided.
+    #[serde(skip)]
+    pub awaits_decision: bool,
     /// Whether its entry is the tombstone of a drop.
     #[serde(skip)]
     pub(crate) drops_table: bool,
@@ -113,6 +117,7 @@ impl Transaction {
             inherited_protocol: None,
             further_actions: Vec::new(),
             created: Vec::new(),
+            awaits_decision: false,
             drops_table: false,
             read,
         }
@@ -248,6 +253,9 @@ impl Transaction {
         });
         if let Some(text) = info["operationParameters"].as_object_mut().and_then(|it| it.remove(Self::USER_METADATA)) {
             info[Self::USER_METADATA] = text;
+        }
+        if self.awaits_decision {
+            info[AWAITS_DECISION] = json!(true);
         }
         if !self.created.is_empty() {
             info[JOINT_VERSIONS] = json!(self.created);

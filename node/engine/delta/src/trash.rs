@@ -233,6 +233,10 @@ impl TrashEntry {
         self.id == other.id
     }
 
+    pub(crate) fn is_of_drop(&self, id: &str) -> bool {
+        self.id.ends_with(&short_hash(id))
+    }
+
     /// The name in the trash of the file with this path in the table's folder.
     pub(crate) fn name_for(&self, path: &str) -> String {
         format!("{}/{FILES}/{path}{ENDING}", self.folder)

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split`, `text_tools` |
-//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `normalize`, `number_*`, `only_value`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
+//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `normalize`, `number_*`, `only_value`, `opaque`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
 //! | random values | [`volatile`] |
@@ -25,6 +25,7 @@ mod collected;
 mod date_diff;
 mod date_part;
 mod date_trunc;
+mod decimal_comma;
 mod decimal_divide;
 mod decimal_floats;
 mod decimal_literals;
@@ -40,6 +41,7 @@ mod normalize;
 mod number_format;
 mod number_tools;
 mod only_value;
+mod opaque;
 mod patterns;
 mod percentile;
 mod range_key;
@@ -77,6 +79,7 @@ pub use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_int
 pub use min_max::{max, min};
 pub use normalize::{comparable_values, normalize, normalize_nan};
 pub use only_value::{only_value, several_rows_error};
+pub use opaque::opaque;
 pub use patterns::{translate_like, translate_similar};
 pub use range_key::range_key;
 pub use registry::{aggregate_function, register, register_exact_division};

@@ -30,10 +30,11 @@ mod session_zone;
 mod short_circuit;
 mod size_limits;
 mod time_units;
+mod try_casts;
 
 pub use checked_arithmetic::check_arithmetic;
 pub use compare_floats::CompareFloats;
-pub use conversions::convert_types;
+pub use conversions::{conversion_warnings, convert_types};
 pub use nan_constants::NormalizeInlinedNans;
 pub use overflow::{CheckConstantOverflow, fail_on_overflow};
 pub use rewrite_expressions::rewrite_expressions;
@@ -58,6 +59,7 @@ pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = compare_intervals::analyze(plan)?;
     let plan = nan_constants::analyze(plan)?;
     let plan = round_casts::analyze(plan)?;
+    let plan = try_casts::analyze(plan)?;
     let plan = range_overflow::analyze(plan)?;
     size_limits::analyze(decorrelate::analyze(plan)?)
 }
@@ -68,6 +70,7 @@ pub fn analyze_without_dialect(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = intersect_except_all::analyze(plan)?;
     let plan = overflow::analyze(plan)?;
     let plan = nan_constants::analyze(plan)?;
+    let plan = try_casts::analyze(plan)?;
     let plan = range_overflow::analyze(plan)?;
     size_limits::analyze(decorrelate::analyze(plan)?)
 }

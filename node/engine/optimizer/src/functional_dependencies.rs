@@ -22,12 +22,14 @@ use datafusion::common::{
 use datafusion::logical_expr::planner::{PlannedRelation, RelationPlanner, RelationPlannerContext, RelationPlanning};
 use datafusion::logical_expr::utils::passthrough_field_index;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
-use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::sql::sqlparser::ast::TableFactor;
+use shoal_arrow::walk::WalkPlan;
+
+const REPLACE_DISTINCT: &str = "replace_distinct_aggregate";
 
 /// The rules of DataFusion that read functional dependencies.
-const CONSUMERS: [&str; 4] =
-    ["replace_distinct_aggregate", "eliminate_join", "eliminate_duplicated_expr", "optimize_projections"];
+const CONSUMERS: [&str; 4] = [REPLACE_DISTINCT, "eliminate_join", "eliminate_duplicated_expr", "optimize_projections"];
 
 thread_local! {
     /// Set while a relation is handed back to DataFusion, which first offers it to this planner again.
@@ -42,6 +44,9 @@ impl CorrectDependencies {
     /// Inserts the rule before each rule that reads functional dependencies.
     pub fn insert(rules: &mut Vec<Arc<dyn OptimizerRule + Send + Sync>>) {
         for at in (0..rules.len()).rev() {
+            if rules[at].name() == REPLACE_DISTINCT {
+                rules[at] = Arc::new(ReplaceDistinct(Arc::clone(&rules[at])));
+            }
             if CONSUMERS.contains(&rules[at].name()) {
                 rules.insert(at, Arc::new(Self));
             }
@@ -56,6 +61,27 @@ impl OptimizerRule for CorrectDependencies {
 
     fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> DfResult<Transformed<LogicalPlan>> {
         correct(plan)
+    }
+}
+
+/// DataFusion's rule, which reads the dependencies of the aggregates that it has just made further down.
+#[derive(Debug)]
+struct ReplaceDistinct(Arc<dyn OptimizerRule + Send + Sync>);
+
+impl OptimizerRule for ReplaceDistinct {
+    fn name(&self) -> &str {
+        self.0.name()
+    }
+
+    fn apply_order(&self) -> Option<ApplyOrder> {
+        self.0.apply_order()
+    }
+
+    fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> DfResult<Transformed<LogicalPlan>> {
+        match plan {
+            LogicalPlan::Distinct(_) => correct(plan)?.transform_data(|plan| self.0.rewrite(plan, config)),
+            other => self.0.rewrite(other, config),
+        }
     }
 }
 
@@ -78,14 +104,14 @@ impl RelationPlanner for CorrectDependencies {
 }
 
 fn correct(plan: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
-    let found = plan.apply_with_subqueries(|node| match node {
+    let found = plan.dyn_apply_with_subqueries(|node| match node {
         LogicalPlan::Aggregate(aggregate) if true_dependencies(aggregate).is_some() => Ok(TreeNodeRecursion::Stop),
         _ => Ok(TreeNodeRecursion::Continue),
     })?;
     if found != TreeNodeRecursion::Stop {
         return Ok(Transformed::no(plan));
     }
-    plan.transform_up_with_subqueries(|mut node| {
+    plan.dyn_transform_up_with_subqueries(|mut node| {
         let dependencies = match &node {
             LogicalPlan::Aggregate(aggregate) => true_dependencies(aggregate),
             // The other nodes derive theirs correctly from those of their inputs.

@@ -48,7 +48,8 @@ mod window_calls;
 
 pub use analyzer::{
     CheckConstantOverflow, CompareFloats, NormalizeInlinedNans, analyze, analyze_without_dialect, check_arithmetic,
-    compute_in_zone, convert_types, fail_on_overflow, rewrite_expressions, show_in_zone, with_size_limits,
+    compute_in_zone, conversion_warnings, convert_types, fail_on_overflow, rewrite_expressions, show_in_zone,
+    with_size_limits,
 };
 pub use barriers::BARRIER_COLUMN;
 pub use bounded_inlining::BoundedInlining;

@@ -1,7 +1,8 @@
 //! Sorts a union again where DataFusion has lost sight of its order.
 //!
 //! DataFusion moves a sort into the inputs of a union, and derives the union's order from theirs. If two columns are
-//! equal in one input, that order may be named by the wrong one, and the plan fails its final check.
+//! equal in one input, that order may be named by the wrong one, and the plan fails its final check. The same
+//! happens above windows over a single row, whose columns count as constants for one rule and not for the next.
 //!
 //! ```text
 //! before                                after
@@ -20,10 +21,11 @@ use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::execution_plan::ChildrenPropertiesMode;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::union::UnionExec;
+use datafusion::physical_plan::windows::BoundedWindowAggExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, ReplaceChildrenOptions};
 use shoal_arrow::walk::Walk;
 
-/// Sorts each input that is not known to have the order that its reader needs, in plans with a union.
+/// Sorts each input that is not known to have the order that its reader needs, in plans with a union or a window.
 #[derive(Debug)]
 pub struct SortUnions;
 
@@ -37,7 +39,7 @@ impl SortUnions {
 
 impl PhysicalOptimizerRule for SortUnions {
     fn optimize(&self, plan: Arc<dyn ExecutionPlan>, _: &ConfigOptions) -> Result<Arc<dyn ExecutionPlan>> {
-        if !plan.exists(|node| Ok(node.is::<UnionExec>()))? {
+        if !plan.exists(|node| Ok(node.is::<UnionExec>() || node.is::<BoundedWindowAggExec>()))? {
             return Ok(plan);
         }
         plan.transform_up(sort_inputs).data()

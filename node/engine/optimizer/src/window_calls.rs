@@ -18,8 +18,12 @@ use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr::NullTreatment;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
-use datafusion::logical_expr::{Expr, LogicalPlan, WindowFunctionDefinition};
+use datafusion::logical_expr::{Expr, LogicalPlan, ReversedUDAF, WindowFunctionDefinition, lit};
 use shoal_arrow::walk::{Walk, WalkPlan};
+
+/// The aggregates whose frames DataFusion may reverse to save a sort. It would also reverse the items of `array_agg`,
+/// and give `bit_and` a sliding frame, which that refuses. So all others get the wrapper, which prevents it.
+const REVERSIBLE: [&str; 5] = ["avg", "count", "max", "min", "sum"];
 
 /// Rewrites the window calls of an optimized plan.
 pub fn with_explicit_window_calls(plan: LogicalPlan) -> DfResult<LogicalPlan> {
@@ -41,8 +45,10 @@ fn rewrite_call(mut expr: Expr) -> DfResult<Transformed<Expr>> {
     let params = &mut call.params;
     match &mut call.fun {
         WindowFunctionDefinition::AggregateUDF(function) => {
-            if let Some(filter) = params.filter.take() {
-                params.args.push(*filter);
+            let needs_wrapper = !matches!(function.reverse_udf(), ReversedUDAF::NotSupported)
+                && (params.distinct || !REVERSIBLE.contains(&function.name()));
+            if let Some(filter) = params.filter.take().map(|it| *it).or(needs_wrapper.then(|| lit(true))) {
+                params.args.push(filter);
                 *function = FilteredAggregate::over(function.clone());
             }
         }

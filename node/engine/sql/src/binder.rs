@@ -181,6 +181,7 @@ impl Binder<'_> {
             self.exprs(terms, NamePriority::Inputs)?;
         }
         let is_aggregate = self.is_aggregate;
+        grouping::expand_positions_in_sets(select, is_aggregate);
         if matches!(select.group_by, GroupByExpr::All(_)) && grouping::has_windows(select) {
             grouping::expand_group_by_all(select, is_aggregate);
         }

@@ -7,6 +7,8 @@
 //!
 //! Like those of `decimal_literals`, the marks are operators whose planners see the types.
 
+mod bare_calls;
+
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
@@ -17,9 +19,10 @@ use datafusion::sql::sqlparser::ast::{
 use shoal_arrow::function_names::{CHOOSING_FUNCTIONS, SIGNED};
 use shoal_types::Error;
 
+use self::bare_calls::{BareCalls, is_constant};
 use crate::binder::normalize_name;
 use crate::postgres::TypedRewrite;
-use crate::table_statement::text;
+use crate::table_statement::{cast, text};
 use crate::walk::{any_expression, rewrite_expressions, walk};
 use crate::{RowAction, tree};
 
@@ -38,6 +41,9 @@ const COUNTING: [&str; 12] = [
     "list_position",
     "json_array_length",
 ];
+
+const RANKS: [&str; 3] = ["row_number", "rank", "dense_rank"];
+const ESTIMATES: [&str; 1] = ["approx_distinct"];
 
 /// Beside those that choose, these functions keep a quotient exact.
 const EXACT: [&str; 18] = [
@@ -68,12 +74,20 @@ pub fn has_exact_arithmetic(statement: &mut Statement) -> bool {
     any_expression(statement, |part| is_exact_mark(part) || counts.are_computed_with(part))
 }
 
-pub fn mark_exact_arithmetic(statement: &mut Statement) {
+/// If `has_rank_fractions`, a bare rank over a variable and a division by `approx_distinct` keep their fractions.
+pub fn mark_exact_arithmetic(statement: &mut Statement, has_rank_fractions: bool) {
     let Statement::Statement(statement) = statement else { return };
+    let [ranks, estimates] = [&RANKS[..], &ESTIMATES].map(|functions| BareCalls::of(statement, functions));
+    let is_fraction = |part: &Expr| match part {
+        Expr::BinaryOp { left, op: BinaryOperator::Divide, right } => {
+            has_rank_fractions && (ranks.has(left) && !is_constant(right) || estimates.has(right))
+        }
+        _ => false,
+    };
     let (counts, has_quotients) = (CountNames::of(statement), any_expression(statement, is_exact_mark));
     let is_exact = |name: String| EXACT.contains(&name.as_str()) || CHOOSING_FUNCTIONS.contains(&name.as_str());
     rewrite_expressions(statement, |part| {
-        if counts.are_computed_with(part) {
+        if counts.are_computed_with(part) && !is_fraction(part) {
             if let Expr::UnaryOp { expr: count, .. } = part {
                 *part = tree::binary(tree::number(0), BinaryOperator::Minus, tree::take(count));
             }
@@ -82,6 +96,19 @@ pub fn mark_exact_arithmetic(statement: &mut Statement) {
             TypedRewrite::Inexact.mark(part);
         }
     });
+}
+
+/// Casts all ranks and lengths to BIGINT, for a query in which a function or a subscript refuses them as they are.
+/// Returns whether the statement has any.
+pub fn make_counts_signed(statement: &mut Statement) -> bool {
+    let Statement::Statement(statement) = statement else { return false };
+    let mut has_counts = false;
+    rewrite_expressions(statement, |part| {
+        if is_counting(part) {
+            (*part, has_counts) = (cast(tree::take(part), ast::DataType::BigInt(None)), true);
+        }
+    });
+    has_counts
 }
 
 /// Takes away the marks that PostgreSQL's dialect has made.

@@ -88,7 +88,7 @@ pub use decimal_literals::mark_decimal_literals;
 pub use desugar::desugar;
 pub use dialect::ShoalDialect;
 pub use duration::duration_us;
-pub use exact_arithmetic::{has_exact_arithmetic, mark_exact_arithmetic, unmark_exact_arithmetic};
+pub use exact_arithmetic::{has_exact_arithmetic, make_counts_signed, mark_exact_arithmetic, unmark_exact_arithmetic};
 pub use function_list::{is_rewritten_function, rewritten_functions};
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;
@@ -117,11 +117,11 @@ pub use table_name::{
 };
 pub use table_refs::{TableRef, changed_appends, table_refs};
 pub use table_statement::{
-    AlterSource, AlterTable, AssignedColumn, CloneTable, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView,
-    DeclaredCheck, DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns,
-    LiveBody, MatchHandling, Optimize, PartitionClause, QueryPart, Rename, RowAction, RowChange, SourceChangeKind,
-    SourceColumnChange, TARGET_TABLE, TableAction, TableChange, TableStatement, TargetColumn, TargetDefinition,
-    may_write, parse_table_statement,
+    AlterSource, AlterTable, AssignedColumn, CloneTable, ColumnSource, CommaColumn, CopyTo, CreateLive, CreateTable,
+    CreateView, DeclaredCheck, DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert,
+    InsertColumns, LiveBody, MatchHandling, Optimize, PartitionClause, QueryPart, Rename, RowAction, RowChange,
+    SourceChangeKind, SourceColumnChange, TARGET_TABLE, TableAction, TableChange, TableStatement, TargetColumn,
+    TargetDefinition, ValueSample, may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

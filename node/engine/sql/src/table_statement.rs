@@ -21,6 +21,7 @@ mod qualifiers;
 mod replaced_rows;
 mod row_change;
 mod row_queries;
+mod spelled_values;
 mod target_definition;
 #[cfg(test)]
 mod tests;
@@ -48,6 +49,7 @@ pub use self::partition_clause::PartitionClause;
 pub use self::row_change::RowChange;
 pub(crate) use self::row_change::is_alias_of_target;
 pub use self::row_queries::{MatchHandling, RowAction, TARGET_TABLE};
+pub use self::spelled_values::{CommaColumn, ValueSample};
 pub use self::target_definition::{TargetColumn, TargetDefinition};
 pub(crate) use self::tree::{alias, call, cast, derived_table, select, table, text};
 use crate::statement::check_query;
@@ -264,6 +266,10 @@ pub enum QueryPart {
 impl TableStatement {
     /// Builds one of the statement's queries.
     pub fn query(&self, part: &QueryPart) -> Result<Statement> {
+        checked_statement(self.unchecked_query(part)?)
+    }
+
+    fn unchecked_query(&self, part: &QueryPart) -> Result<Box<Query>> {
         let query = match (&self.action, part) {
             (TableAction::CreateTable(create), QueryPart::Rows) => create.query.clone(),
             (TableAction::CreateTable(create), QueryPart::Columns) => {
@@ -319,19 +325,21 @@ impl TableStatement {
         };
         let mut query = query.ok_or_else(|| Error::bug(format!("a statement about {} has no {part:?}", self.name)))?;
         if matches!(self.action, TableAction::CreateTable(_) | TableAction::Insert(_) | TableAction::ChangeRows(_)) {
-            new_values::clear_defaults(&mut query);
+            new_values::clear_marks(&mut query);
             new_values::keep_digits(&mut query)?;
         }
-        check_query(Statement::Statement(Box::new(ast::Statement::Query(query))))
+        Ok(query)
     }
 
     /// Returns a query that names every table that the statement reads, if it reads any.
     pub(crate) fn reading_query(&self) -> Option<Statement> {
         match &self.action {
-            TableAction::ChangeRows(change) => {
-                check_query(Statement::Statement(Box::new(ast::Statement::Query(change.all_expressions())))).ok()
-            }
+            TableAction::ChangeRows(change) => checked_statement(change.all_expressions()).ok(),
             _ => self.query(&QueryPart::Rows).ok(),
         }
     }
+}
+
+fn checked_statement(query: Box<Query>) -> Result<Statement> {
+    check_query(Statement::Statement(Box::new(ast::Statement::Query(query))))
 }

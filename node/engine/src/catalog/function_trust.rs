@@ -22,7 +22,7 @@ impl Catalog<'_> {
         if file.manifest().is_some()
             || env::var(TRUST_VAR).is_ok_and(|value| value == "1")
             || MacroDefinition::decode(&encoded)?.parse()?.python.is_none()
-            || receipt_of(file).and_then(|path| fs::read_to_string(path).ok()) == Some(hash(encoded.as_bytes()))
+            || receipt_of(file).and_then(|path| fs::read_to_string(path).ok()) == Some(definition_hash(&encoded))
         {
             return Ok(Some(encoded));
         }
@@ -35,7 +35,7 @@ impl Catalog<'_> {
         // Without a receipt the function is stored all the same, and its first call tells what to do.
         if let Some(path) = self.find_macro(name).await.ok().flatten().and_then(|stored| receipt_of(&stored.file)) {
             let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
-            let _ = folder.and_then(|()| fs::write(&path, hash(encoded.as_bytes())));
+            let _ = folder.and_then(|()| fs::write(&path, definition_hash(encoded)));
         }
     }
 }
@@ -49,6 +49,11 @@ fn receipt_of(file: &TableFile) -> Option<PathBuf> {
     let folder = |name: &str| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     let state = folder("XDG_STATE_HOME").or_else(|| Some(env::home_dir()?.join(".local/state")))?;
     Some(state.join("shoal/functions").join(place))
+}
+
+/// A receipt stays valid if another account runs the same statement again.
+fn definition_hash(encoded: &str) -> String {
+    hash(MacroDefinition::without_creation_id(encoded).as_bytes())
 }
 
 fn hash(bytes: &[u8]) -> String {

@@ -1,5 +1,6 @@
 //! The catalogue as a session sees it: with its temporary tables, its snapshot, and its own changes.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError};
 
 use shoal_arrow::wall_clock;
@@ -157,6 +158,33 @@ impl<'a> Catalog<'a> {
         };
         let snapshot = snapshot.filter(|it| it.metadata.id == pin.table_id).ok_or_else(dropped)?;
         Ok(Some(CatalogTable { log, snapshot }))
+    }
+
+    /// Warns if a statement at READ COMMITTED misses commits to a table because its transaction has changed it.
+    pub(crate) async fn warn_of_missed_commits(&self, home: &str) -> Result<()> {
+        let pin = self.with_transaction(|it| {
+            it.pins.get(home).filter(|_| it.reads_committed && it.changes.entries.contains_key(home)).cloned()
+        });
+        if let Some(pin) = pin.flatten()
+            && let Some(CatalogEntry::Table(latest)) = self.stored_entry(home).await?
+            && latest.snapshot.settled_version() > pin.version
+        {
+            self.warn(format!(
+                "{} is read without what others have committed since this transaction first changed it; \
+                 to see that, COMMIT first",
+                TableName::of_folder(home)
+            ));
+        }
+        Ok(())
+    }
+
+    /// Adds a warning to the answer of a statement in a session.
+    pub(crate) fn warn(&self, warning: String) {
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).insert(warning);
+    }
+
+    pub(crate) fn take_warnings(&self) -> BTreeSet<String> {
+        std::mem::take(&mut self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Chooses the version of a table that the transaction reads from now on. `time` is that of its snapshot.

@@ -33,9 +33,14 @@ pub(crate) struct ViewDefinition {
     /// The bare names that its subqueries have taken from outer queries when it was created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outer_references: Option<Vec<String>>,
+    /// Whether it was created before the commit of its transaction was decided, and so may have a mark.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_decision: bool,
 }
 
 impl ViewDefinition {
+    pub(crate) const FILE: &str = "_shoal_view.json";
+
     /// Returns the CREATE statement with its settings.
     pub(crate) fn source(&self) -> Result<QuerySource> {
         if self.is_opaque {
@@ -56,7 +61,7 @@ impl ViewDefinition {
     }
 
     pub(crate) fn file_name(folder: &str) -> String {
-        format!("{folder}/_shoal_view.json")
+        format!("{folder}/{}", Self::FILE)
     }
 
     pub(crate) async fn read(store: &Arc<dyn TableStore>, folder: &str) -> Result<Option<(Self, StoredFile)>> {

@@ -15,14 +15,16 @@ use datafusion::sql::parser::Statement;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::async_method;
 use shoal_arrow::error::external;
-use shoal_optimizer::{analyze, compute_in_zone, expand_samples, hash_sampled_rows, show_in_zone, volatile};
+use shoal_optimizer::{
+    analyze, compute_in_zone, conversion_warnings, expand_samples, hash_sampled_rows, show_in_zone, volatile,
+};
 use shoal_sql::postgres::{CatalogNeeds, SystemRelation};
 use shoal_sql::{
-    ColumnsByTable, HiddenColumns, KEEP_SPELLINGS, MacroExpansion, Parameters, ParsedStatement, PythonFunction,
-    QueryPart, RowAction, Session, SessionSettings, SqlDialect, StatementKind, TableAction, TableRef, TargetDefinition,
-    Views, bind_names, bind_pivot_values, bind_session_functions, desugar, has_exact_arithmetic, has_samples,
-    inline_views, mark_decimal_literals, mark_exact_arithmetic, needs_session, parse_table_statement, parse_with,
-    setting_statement_tag, table_refs, unmark_exact_arithmetic,
+    ColumnsByTable, CommaColumn, HiddenColumns, KEEP_SPELLINGS, MacroExpansion, Parameters, ParsedStatement,
+    PythonFunction, QueryPart, RowAction, Session, SessionSettings, SqlDialect, StatementKind, TableAction, TableRef,
+    TargetDefinition, ValueSample, Views, bind_names, bind_pivot_values, bind_session_functions, desugar,
+    has_exact_arithmetic, has_samples, inline_views, make_counts_signed, mark_decimal_literals, mark_exact_arithmetic,
+    needs_session, parse_table_statement, parse_with, setting_statement_tag, table_refs, unmark_exact_arithmetic,
 };
 use shoal_tables::spelling::SpelledColumn;
 use shoal_tables::table::{PathReference, ReadOptions};
@@ -30,7 +32,7 @@ use shoal_types::{Error, JobTerms, QuerySource, Result};
 
 use super::exact_arithmetic::{Quotients, with_bare_numerics, with_plain_types};
 use super::text_casts::read_cast_texts;
-use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
+use super::{FrontEnd, IcebergOptions, ParsedQuery, PlanWarnings, TableRequest};
 use crate::catalog::CatalogFacts;
 use crate::catalog::is_built_in;
 use crate::live::LiveRows;
@@ -68,6 +70,10 @@ pub(crate) struct QueryDerivation {
     pub pivot_values: Vec<Vec<String>>,
     /// Whether it is the query for the values of the next such PIVOT, if there is one.
     pub asks_for_pivot_values: bool,
+    /// The text columns of the table whose numbers have decimal commas.
+    pub comma_columns: Vec<CommaColumn>,
+    /// Set if the query is to give only some of the values that it would write.
+    pub sample: Option<ValueSample>,
 }
 
 impl QueryDerivation {
@@ -110,6 +116,10 @@ pub(crate) struct SqlQuery {
     pub(crate) has_decimal_literals: bool,
     /// Whether plain texts have their meaning, and arithmetic is exact.
     pub(crate) has_meanings: bool,
+    /// Whether ranks divide into fractions, and equal dates are one key.
+    pub(crate) has_corrections: bool,
+    /// In PostgreSQL's dialect, ranks divide as integers.
+    is_postgres: bool,
     quotients: Quotients,
     /// Whether it stands for the query that gives the values of a PIVOT.
     pub(crate) gives_pivot_values: bool,
@@ -157,7 +167,8 @@ impl SqlQuery {
                     _ => Quotients::Floats,
                 };
                 whole.complete_for(&derivation.target)?;
-                ParsedStatement { statement: whole.query(part)?, kind: StatementKind::Query }
+                let statement = whole.spelled_query(part, &derivation.comma_columns, derivation.sample)?;
+                ParsedStatement { statement, kind: StatementKind::Query }
             }
         };
         parameters.apply_settings(&mut statement)?;
@@ -198,6 +209,8 @@ impl SqlQuery {
                 is_shown,
                 has_decimal_literals: true,
                 has_meanings: true,
+                has_corrections: true,
+                is_postgres,
                 quotients,
                 gives_pivot_values,
             }),
@@ -229,6 +242,18 @@ impl SqlQuery {
     }
 
     async fn build_plan(&self, session: &SessionState) -> DfResult<LogicalPlan> {
+        let error = match self.plan_bound(self.bound_statement(session).await?, session).await {
+            Ok(plan) => return Ok(plan),
+            Err(error) => error,
+        };
+        let mut statement = self.bound_statement(session).await?;
+        match make_counts_signed(&mut statement) {
+            true => Box::pin(self.plan_bound(statement, session)).await.map_err(|_| error),
+            false => Err(error),
+        }
+    }
+
+    async fn bound_statement(&self, session: &SessionState) -> DfResult<Statement> {
         let mut columns = self.columns_by_table(session).await?;
         let mut statement = Statement::clone(&self.statement);
         if let Some(catalog) = &self.catalog {
@@ -236,6 +261,11 @@ impl SqlQuery {
         }
         let is_aggregate = &|name: &str| session.aggregate_functions().contains_key(name);
         bind_names(&mut statement, &columns, is_aggregate).map_err(external)?;
+        Ok(statement)
+    }
+
+    async fn plan_bound(&self, mut statement: Statement, session: &SessionState) -> DfResult<LogicalPlan> {
+        let is_aggregate = &|name: &str| session.aggregate_functions().contains_key(name);
         let mut exact = has_exact_arithmetic(&mut statement).then(|| statement.clone());
         if exact.is_some() {
             unmark_exact_arithmetic(&mut statement);
@@ -245,7 +275,7 @@ impl SqlQuery {
         }
         let mut plan = self.plan_statement(statement, session).await;
         if let Some(mut exact) = exact.filter(|_| self.has_meanings) {
-            mark_exact_arithmetic(&mut exact);
+            mark_exact_arithmetic(&mut exact, self.has_corrections && !self.is_postgres);
             plan = with_plain_types(self.plan_statement(exact, session).await, plan, self.quotients, session);
         }
         if self.quotients == Quotients::Created { with_bare_numerics(plan?, session) } else { plan }
@@ -258,6 +288,8 @@ impl SqlQuery {
         if let Some(references) = session.config().get_extension::<super::OuterReferences>() {
             references.note(&plan)?;
         }
+        let found = conversion_warnings(&plan)?;
+        PlanWarnings::change(session, |warnings| *warnings = found);
         analyze(if self.is_summarized { summarize(plan, session)? } else { plan })
     }
 }
@@ -289,6 +321,10 @@ impl ParsedQuery for SqlQuery {
 
     fn heeds(&self, column: &SpelledColumn) -> bool {
         self.has_meanings || !column.is_plain()
+    }
+
+    fn merges_equal_dates(&self) -> bool {
+        self.has_corrections
     }
 
     fn converts_types(&self) -> bool {

@@ -47,6 +47,8 @@ pub(crate) struct LiveFacts {
     pub has_decimal_literals: bool,
     /// Whether plain texts have their meaning, and arithmetic is exact. A view of 0.4.0 has kept its rows without that.
     pub has_meanings: bool,
+    /// Whether ranks divide into fractions, and equal dates are one key. A view of 0.5.0 has kept its rows without that.
+    pub has_corrections: bool,
     /// Tables that had files outside their own bucket, each with a file that stands for such a bucket.
     pub outside_files: Vec<(String, String)>,
     /// Columns of a view's key, each with the column of its runs or of its source that tells which values of it
@@ -164,6 +166,7 @@ impl LiveFacts {
         };
         let (mut query, _) = SqlQuery::derive(&source, &derivation)?;
         (query.has_decimal_literals, query.has_meanings) = (self.has_decimal_literals, self.has_meanings);
+        query.has_corrections = self.has_corrections;
         Ok(query)
     }
 

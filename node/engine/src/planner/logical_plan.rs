@@ -22,7 +22,7 @@ use super::state::Planner;
 use super::text_columns::{TextColumns, TextFindings};
 use super::view_snapshot::ViewSnapshot;
 use super::{PreparedQuery, infer_missing_columns, query_partitions};
-use crate::front_end::{DeclaredSchemas, OuterReferences, ParsedQuery, SqlQuery, TableFiles};
+use crate::front_end::{DeclaredSchemas, OuterReferences, ParsedQuery, PlanWarnings, SqlQuery, TableFiles};
 use crate::kept_rows::{KeptFiles, is_kept};
 use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
 use crate::session::{SessionResources, TableBytes};
@@ -59,6 +59,7 @@ impl Planner {
                 .await?;
             volatile::register(&mut state, task.map_or_else(|| planning_seed(query, &source), |(_, seed)| seed));
             state.config_mut().set_extension(Arc::new(OuterReferences::default()));
+            state.config_mut().set_extension(Arc::new(PlanWarnings::default()));
             match Box::pin(texts.plan(query.parsed.as_ref(), &state)).await {
                 Ok(plan) => {
                     state.config_mut().set_extension(Arc::new(texts.outputs));

@@ -15,6 +15,7 @@ mod equal_keys;
 mod operands;
 mod origins;
 mod plain_operands;
+mod text_order;
 mod uses;
 
 use std::sync::Arc;
@@ -32,7 +33,7 @@ use shoal_tables::table::{ComputedColumns, TextFallback, TypeGuesses};
 use shoal_types::Error;
 
 use super::session_pool::register;
-use crate::front_end::ParsedQuery;
+use crate::front_end::{ParsedQuery, PlanWarnings};
 
 /// A query that fails with text is planned again for at most this many of the columns that it names.
 const SUSPECTS_MAX: usize = 32;
@@ -42,6 +43,8 @@ const SUSPECTS_MAX: usize = 32;
 pub(super) struct TextColumns {
     tables: Vec<TextTable>,
     spelled: Vec<SpelledOrigin>,
+    /// The columns that look like numbers or times, and that no query reads as such.
+    unknown: Vec<SpelledOrigin>,
     /// Each with the index of its table.
     fallbacks: Vec<(usize, TextFallback)>,
     /// Those of the plan that was made last.
@@ -75,6 +78,7 @@ impl TextTable {
     }
 }
 
+#[derive(Clone)]
 struct SpelledOrigin {
     table: TableReference,
     column: SpelledColumn,
@@ -106,7 +110,10 @@ impl TextColumns {
         files: Arc<dyn TableProvider>,
         TextFindings { computed, spelled, typed, fallbacks }: TextFindings,
     ) -> DfResult<()> {
-        self.spelled.extend(spelled.into_iter().map(|column| SpelledOrigin { table: name.clone(), column }));
+        for column in spelled {
+            let known = if column.has_unknown_form() { &mut self.unknown } else { &mut self.spelled };
+            known.push(SpelledOrigin { table: name.clone(), column });
+        }
         self.fallbacks.extend(fallbacks.into_iter().map(|fallback| (self.tables.len(), fallback)));
         let table = TextTable { name, files, computed, typed };
         table.register(state, |_| None)?;
@@ -123,10 +130,15 @@ impl TextColumns {
             self.spelled.push(documents);
         }
         if !self.spelled.is_empty() {
-            plan = uses::rewrite_plain(plan, &self.spelled)?;
+            plan = uses::rewrite_plain(plan, &self.spelled, query.merges_equal_dates())?;
             // The columns that were read meet other values now.
             plan = if query.converts_types() { convert_types(plan)? } else { plan };
-            self.outputs = OutputSpellings(self.spellings_of_outputs(&plan, query)?);
+        }
+        let all = [&self.spelled[..], &self.unknown].concat();
+        if query.converts_types() && !all.is_empty() {
+            self.outputs = OutputSpellings(spellings_of_outputs(&plan, &all)?);
+            let found = uses::warnings(plan.clone(), &all)?;
+            PlanWarnings::change(state, |warnings| warnings.extend(found));
         }
         let plan = query.finish(plan, state)?;
         let Some(spellings) = self.outputs.0.as_ref().filter(|_| query.text().ends_with(KEEP_SPELLINGS)) else {
@@ -136,21 +148,6 @@ impl TextColumns {
         let carrier = lit(ScalarValue::Boolean(None)).alias(carrier_name(spellings));
         let columns = plan.schema().columns().into_iter().map(Expr::Column);
         LogicalPlanBuilder::from(plan).project(columns.chain([carrier]))?.build()
-    }
-
-    fn spellings_of_outputs(&self, plan: &LogicalPlan, query: &dyn ParsedQuery) -> DfResult<Option<String>> {
-        if !query.converts_types() || !plan.schema().fields().iter().any(|field| field.data_type().is_string()) {
-            return Ok(None);
-        }
-        let mut spelled = Vec::new();
-        for (field, origins) in plan.schema().fields().iter().zip(uses::output_origins(plan.clone(), &self.spelled)?) {
-            for at in origins.into_iter().filter(|_| field.data_type().is_string()) {
-                let mut column = self.spelled[at].column.clone();
-                column.name.clone_from(field.name());
-                spelled.push(column);
-            }
-        }
-        Ok(encode_spellings(spelled))
     }
 
     async fn plan_with_readers(&mut self, query: &dyn ParsedQuery, state: &SessionState) -> DfResult<LogicalPlan> {
@@ -298,6 +295,22 @@ impl TextColumns {
         }
         Ok(())
     }
+}
+
+fn spellings_of_outputs(plan: &LogicalPlan, known: &[SpelledOrigin]) -> DfResult<Option<String>> {
+    let fields = plan.schema().fields();
+    if !fields.iter().any(|field| known.iter().any(|it| it.column.applies_to(field.data_type()))) {
+        return Ok(None);
+    }
+    let mut spelled = Vec::new();
+    for (field, origins) in fields.iter().zip(uses::output_origins(plan.clone(), known)?) {
+        for column in origins.into_iter().map(|at| &known[at].column).filter(|it| it.applies_to(field.data_type())) {
+            let mut column = column.clone();
+            column.name.clone_from(field.name());
+            spelled.push(column);
+        }
+    }
+    Ok(encode_spellings(spelled))
 }
 
 fn used_both_ways(column: &SpelledColumn) -> Error {

@@ -261,7 +261,11 @@ def without_nans(values: Any) -> list[Any]:
 def to_array(result: Any, to: Any) -> Any:
     if isinstance(result, (str, bytes, Mapping, set)) or not hasattr(result, "__iter__"):
         raise TypeError(f"{reprlib.repr(result)} is no array or list")
-    if hasattr(result, "dtype") and getattr(result, "ndim", 1) == 1:
+    dtype = getattr(result, "dtype", None)
+    if getattr(dtype, "kind", None) in ("S", "U") and not hasattr(dtype, "pyarrow_dtype") and result.ndim:
+        # Arrow would cut NumPy's bytes and strings at their first zero.
+        result = result.tolist()
+    elif hasattr(result, "dtype") and getattr(result, "ndim", 1) == 1:
         # Arrow's guess at the type of objects would give each dict the keys of all others.
         is_vectors = is_list(to) and pa.types.is_floating(to.value_type)
         result = without_nans(result) if str(result.dtype) == "object" and not is_vectors else pa.array(result)

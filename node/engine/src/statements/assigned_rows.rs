@@ -21,12 +21,15 @@ impl StatementRequest<'_> {
         mapping: &ColumnMapping,
         table: &Schema,
     ) -> Result<PreparedQuery> {
-        refuse_other_spellings(given, mapping, table)?;
         let mut stored = vec![None; given.fields().len()];
+        let has_thousands = rows.tables.iter().any(|table| table.reference.options.has_thousands());
         for (field, at) in table.fields().iter().zip(&mapping.sources) {
-            // A date goes into a column of spelled dates in the standard spelling, not in that of its file.
-            let is_respelled =
-                |at: &&usize| given.field(**at).data_type().is_temporal() && stored_spelling(field).is_some();
+            // A date goes into a column of spelled dates in the standard spelling, not in that of its file. So does a
+            // number whose file has marks between the thousands.
+            let is_respelled = |at: &&usize| match (given.field(**at).data_type(), stored_spelling(field)) {
+                (of, Some(column)) if of.is_numeric() => column.has_decimal_commas() && has_thousands,
+                (of, column) => of.is_temporal() && column.is_some(),
+            };
             at.iter().filter(|at| !is_respelled(at)).for_each(|at| stored[*at] = Some(field.data_type().clone()));
         }
         // A union may hide what was inferred of one of its files.
@@ -74,7 +77,7 @@ impl StatementRequest<'_> {
 }
 
 /// A text column has one spelling for all its rows, so `01/02/2026` must be the same day in the new ones.
-fn refuse_other_spellings(given: &Schema, mapping: &ColumnMapping, table: &Schema) -> Result<()> {
+pub(super) fn refuse_other_spellings(given: &Schema, mapping: &ColumnMapping, table: &Schema) -> Result<()> {
     let spelled = spellings_of_file(given);
     for (field, at) in table.fields().iter().zip(&mapping.sources) {
         let new = at.and_then(|at| spelled.iter().find(|column| column.name == *given.field(at).name()));

@@ -11,7 +11,7 @@ use arrow::array::AsArray;
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Int64Type};
 use shoal_arrow::answer_reader::read_frames;
-use shoal_delta::{DataFile, Isolation};
+use shoal_delta::{DataFile, Isolation, TableMetadata};
 use shoal_sql::{MatchHandling, QueryPart, RowChange};
 use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, JobPlan, Result};
@@ -19,6 +19,7 @@ use shoal_types::{Error, JobPlan, Result};
 use super::request::{ColumnMapping, StatementRequest, rows_in};
 use super::rules::target_definition;
 use super::same_choice::chooses_same_rows;
+use super::stored_spellings::comma_columns_of_change;
 use super::{schema_evolution, split_merge};
 use crate::catalog::CatalogTable;
 use crate::front_end::ChangeShape;
@@ -75,14 +76,18 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     }
     request.schema_of(&checked).await.map_err(without_own_columns)?;
     request.read_as_stored(&mut checked, &[]).await?;
-    Box::pin(plan_checked(request, &ChangeShape::of(change), (table, evolved.is_some()), checked)).await
+    checked.derivation.comma_columns = comma_columns_of_change(change, &*snapshot.metadata.schema()?);
+    let revised = Box::pin(request.spellings_after_change(table, change, &checked)).await?;
+    let definition = revised.or_else(|| evolved.as_ref().map(|table| table.snapshot.metadata.clone()));
+    Box::pin(plan_checked(request, &ChangeShape::of(change), (table, definition), checked)).await
 }
 
-/// Plans a change in any language. `checked` is its query of changed rows, over no files.
+/// Plans a change in any language. `checked` is its query of changed rows, over no files. `definition` is set if the
+/// commit changes that of the table.
 pub(super) async fn plan_checked(
     request: &StatementRequest<'_>,
     change: &ChangeShape,
-    (table, is_evolved): (&CatalogTable, bool),
+    (table, definition): (&CatalogTable, Option<TableMetadata>),
     checked: PreparedQuery,
 ) -> Result<JobPlan> {
     let snapshot = &table.snapshot;
@@ -115,7 +120,7 @@ pub(super) async fn plan_checked(
         None => FileChanges { searched: snapshot.files.clone(), ..FileChanges::default() },
     };
     let mut transaction = request.begin(change.operation, Some(snapshot), Isolation::ReadsTable);
-    transaction.metadata = is_evolved.then(|| snapshot.metadata.clone());
+    transaction.metadata = definition;
     // A feed takes the rows of a removed file for deleted only in a version without change data.
     let records_changes =
         snapshot.metadata.has_change_data_feed() && (transaction.pending.is_some() || !files.rewritten.is_empty());

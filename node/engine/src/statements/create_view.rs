@@ -49,6 +49,7 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
     let settings = parameters.settings().and_then(|settings| kept_settings(request, settings));
     let outer_references = request.catalog.outer_references(&query, &statement).await?;
     let view = ViewDefinition {
+        awaits_decision: false,
         statement,
         is_external,
         comment,

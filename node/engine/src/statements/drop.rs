@@ -20,6 +20,9 @@ pub(super) async fn plan(
 ) -> Result<JobPlan> {
     let (name, catalog) = (request.name, request.catalog);
     let is_private = catalog.is_private(&name.folder);
+    if kind != DropKind::Schema && !is_private && catalog.entry(&name.folder).await.is_err() {
+        catalog.log(&name.folder)?.remove_abandoned_marks().await?;
+    }
     if kind != DropKind::View && !is_private {
         delete_expired(&catalog.log(&name.folder)?).await;
     }
@@ -46,8 +49,9 @@ pub(super) async fn plan(
     match (&entry, kind) {
         (CatalogEntry::Table(table), DropKind::Table) => {
             let kept_ms = retain_ms.map_or_else(|| own_retention_ms(table, name), Ok)?;
+            let own_ms = (table.snapshot.metadata.has_drop_retention() && kept_ms > 0).then_some(kept_ms);
             match is_private {
-                true => catalog.drop_privately(&name.folder, retain_ms).await?,
+                true => catalog.drop_privately(&name.folder, retain_ms.or(own_ms)).await?,
                 false => drop_table(catalog, table, &request.id, kept_ms).await?,
             }
             let counts = RowCounts { deleted: rows_in(&table.snapshot.files), ..RowCounts::default() };

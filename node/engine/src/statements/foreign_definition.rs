@@ -52,6 +52,7 @@ pub(super) async fn plan(catalog: &Catalog<'_>, source: &QuerySource) -> Result<
         None => claim_folder(request).await?,
     }
     let view = ViewDefinition {
+        awaits_decision: false,
         // Earlier releases do not parse these words, and so cannot read the clauses as their own.
         statement: format!("{text} {}{clauses}", if is_opaque { "LANGUAGE SPARK " } else { "" }),
         is_external,

@@ -8,6 +8,7 @@ use shoal_sql::{
     TEMPORARY_SCHEMA, TableName, Views, is_database_url, needs_session,
 };
 use shoal_types::{Error, ErrorCode, JobPlan, Result};
+use uuid::Uuid;
 
 use super::in_session::status;
 use crate::catalog::{Catalog, is_built_in, macro_file};
@@ -77,7 +78,9 @@ async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, c
     for url in create.tables(settings).iter().flat_map(|table| &table.patterns).filter(|it| is_database_url(it)) {
         DatabaseUrl::parse(url)?;
     }
-    let mut definition = MacroDefinition { statement: text.trim().to_owned(), settings: settings.of_definition() };
+    let creation_id = create.python.is_some().then(|| Uuid::new_v4().to_string());
+    let mut definition =
+        MacroDefinition { statement: text.trim().to_owned(), settings: settings.of_definition(), creation_id };
     let exists = || match if_exists {
         IfExists::Keep => Ok(()),
         _ => Err(Error::invalid(
@@ -108,8 +111,11 @@ async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, c
     if *if_exists == IfExists::Replace {
         store.replace(&file, encoded.clone().into()).await?;
     } else {
+        // Each attempt of a statement draws another id.
+        let without_id = MacroDefinition::without_creation_id;
         let is_own = store.create(&file, encoded.clone().into()).await?
-            || catalog.planning.is_repeated() && catalog.read_macro(name).await?.as_ref() == Some(&encoded);
+            || catalog.planning.is_repeated()
+                && catalog.read_macro(name).await?.is_some_and(|stored| without_id(&stored) == without_id(&encoded));
         if !is_own {
             return exists();
         }

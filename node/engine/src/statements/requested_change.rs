@@ -36,7 +36,8 @@ pub(super) async fn plan(
     }
     let checked = Box::pin(prepare(request, parsed.as_ref(), QueryPart::ChangedRows(Vec::new()), &table)).await?;
     request.schema_of(&checked).await?;
-    Box::pin(change_rows::plan_checked(request, &shape, (&table, is_evolved), checked)).await
+    let definition = is_evolved.then(|| table.snapshot.metadata.clone());
+    Box::pin(change_rows::plan_checked(request, &shape, (&table, definition), checked)).await
 }
 
 /// Prepares a query over none of the table's files.

@@ -15,7 +15,7 @@ impl StatementRequest<'_> {
         part: QueryPart,
         target: Option<TargetFiles<'_>>,
     ) -> Result<PreparedQuery> {
-        let mut query = match first.parsed.change_query(&part, None)? {
+        let query = match first.parsed.change_query(&part, None)? {
             Some(source) => {
                 let parsed = self.catalog.planner.front_ends.parse(&source)?;
                 Box::pin(self.catalog.prepare(&source, parsed, target)).await?
@@ -25,23 +25,39 @@ impl StatementRequest<'_> {
                 Box::pin(self.catalog.prepare_sql(self.source, derivation, target)).await?.0
             }
         };
-        for table in query.tables.iter_mut().filter(|table| table.reference.path != [TARGET_TABLE]) {
+        Ok(query.with_inputs_of(first))
+    }
+
+    /// Like [`Self::prepare_like`], for a query of SQL that differs in more than its part.
+    pub(super) async fn prepare_derived(
+        &self,
+        first: &PreparedQuery,
+        derivation: QueryDerivation,
+        target: Option<TargetFiles<'_>>,
+    ) -> Result<PreparedQuery> {
+        Ok(Box::pin(self.catalog.prepare_sql(self.source, derivation, target)).await?.0.with_inputs_of(first))
+    }
+}
+
+impl PreparedQuery {
+    fn with_inputs_of(mut self, first: &Self) -> Self {
+        for table in self.tables.iter_mut().filter(|table| table.reference.path != [TARGET_TABLE]) {
             // Which remote partitions are left unopened depends on the query.
             let mut whole = first.tables.iter().filter(|known| known.skipped.is_empty());
             if let Some(known) = whole.find(|known| known.reference.path == table.reference.path) {
                 table.clone_from(known);
             }
         }
-        for live in &mut query.live {
+        for live in &mut self.live {
             if let Some(known) = first.live.iter().find(|known| known.reference.path == live.reference.path) {
                 live.clone_from(known);
             }
         }
-        for view in &mut query.views {
+        for view in &mut self.views {
             if let Some(known) = first.views.iter().find(|known| known.reference.path == view.reference.path) {
                 view.clone_from(known);
             }
         }
-        Ok(PreparedQuery { now_us: first.now_us, ..query })
+        Self { now_us: first.now_us, ..self }
     }
 }

@@ -9,6 +9,10 @@ mod carrier;
 mod function;
 mod plain;
 mod refusal;
+mod revision;
+mod unknown_form;
+
+use std::collections::BTreeSet;
 
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
@@ -20,12 +24,15 @@ use crate::csv::shorten_value;
 use crate::csv::values::DecimalMark;
 pub(crate) use carrier::stored_spellings;
 pub use carrier::{
-    SPELLINGS_KEY, carrier_name, encode_spellings, mark_documents, spellings_of_file, store_spellings, stored_spelling,
+    COLUMN_KEY, SPELLINGS_KEY, carrier_name, encode_spellings, mark_documents, spellings_of_file, store_spellings,
+    stored_spelling,
 };
 pub use function::is_reader;
 use function::{OR_MISSING, SpelledType};
 pub use plain::{PlainFunction, day_of_time};
 pub(crate) use refusal::reader_of;
+pub use revision::WrittenText;
+use unknown_form::FormSniffer;
 
 /// A column is given up once its lead falls this far below zero.
 const MISFITS_AHEAD_MAX: isize = 32;
@@ -58,6 +65,13 @@ pub struct SpelledColumn {
     /// Whether a misfit is no placeholder.
     #[serde(default)]
     has_words: bool,
+    /// Whether a time has an offset other than zero, so that its day in UTC may not be the written one.
+    #[serde(default)]
+    has_offsets: bool,
+    /// Set if the values look like numbers or times, and no query reads them as such. For a nested column it has the
+    /// names of the members that lead to them. The other fields then describe ISO dates, which compare as text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    unknown_form: Option<BTreeSet<String>>,
     /// Whether a table or a Parquet file has recorded all this, so that no option of a reader changes it.
     #[serde(skip)]
     pub is_stored: bool,
@@ -72,6 +86,7 @@ pub(crate) fn functions() -> impl Iterator<Item = datafusion::logical_expr::Scal
 pub(crate) struct SpellingSniffer {
     dates: SpelledColumn,
     numbers: SpelledColumn,
+    other_forms: FormSniffer,
     /// The file's numbers have decimal points, so `1.25` is in standard spelling.
     has_points: bool,
 }
@@ -93,6 +108,7 @@ impl SpellingSniffer {
         Self {
             dates: column(SpelledType::Date, order.as_ref().map_or(&Spelling::DATES[..], std::slice::from_ref), order),
             numbers: column(SpelledType::Number, &Spelling::NUMBERS, mark),
+            other_forms: FormSniffer::default(),
             has_points: matches!(decimal, None | Some(DecimalMark::Point)),
         }
     }
@@ -101,6 +117,7 @@ impl SpellingSniffer {
         if text.trim_ascii().is_empty() {
             return;
         }
+        self.other_forms.see(text);
         if self.dates.is_open() {
             let date = date::WrittenDate::parse(text);
             let fits = |spelling| date.as_ref().is_some_and(|date| date.read(spelling).is_some());
@@ -109,6 +126,7 @@ impl SpellingSniffer {
             {
                 let target = if date.offset.is_some() { SpelledType::Moment } else { SpelledType::Timestamp };
                 self.dates.target = self.dates.target.max(target);
+                self.dates.has_offsets |= date.offset.is_some_and(|seconds| seconds != 0);
                 if date.has_more {
                     self.dates.with_unit.get_or_insert_with(|| shorten_value(text));
                 }
@@ -136,6 +154,11 @@ impl SpellingSniffer {
         }
     }
 
+    /// Notes that so many numbers or times came before the first text.
+    pub(crate) fn count_earlier_values(&mut self, count: u64) {
+        self.other_forms.count_earlier_values(count);
+    }
+
     /// Whether a text is a date or a marked number like all that were seen.
     pub(crate) fn is_like_others(&self, text: &str) -> bool {
         let are_all = |column: &SpelledColumn| column.lead > 0 && !column.has_words;
@@ -144,12 +167,12 @@ impl SpellingSniffer {
     }
 
     pub(crate) fn has_given_up(&self) -> bool {
-        !self.dates.is_open() && !self.numbers.is_open()
+        !self.dates.is_open() && !self.numbers.is_open() && !self.other_forms.is_open()
     }
 
     pub(crate) fn finish(self, name: &str, file: &str) -> Option<SpelledColumn> {
         let is_found = |column: &SpelledColumn| column.lead >= 0 && (!column.is_plain() || column.has_only_values());
-        let found = [self.dates, self.numbers].into_iter().find(is_found)?;
+        let found = [self.dates, self.numbers].into_iter().find(is_found).or_else(|| self.other_forms.finish())?;
         Some(SpelledColumn { name: name.to_owned(), file: file.to_owned(), ..found })
     }
 }
@@ -161,6 +184,14 @@ pub(crate) fn merge_evidence(known: &mut Vec<SpelledColumn>, more: impl IntoIter
             known.push(column);
             continue;
         };
+        match (&mut known.unknown_form, &column.unknown_form) {
+            (Some(members), Some(more)) => members.extend(more.iter().cloned()),
+            (Some(_), None) => *known = column.clone(),
+            (None, _) => {}
+        }
+        if column.has_unknown_form() {
+            continue;
+        }
         if known.is_dates() != column.is_dates() {
             if known.is_plain() && !column.is_plain() {
                 *known = column;
@@ -177,6 +208,7 @@ pub(crate) fn merge_evidence(known: &mut Vec<SpelledColumn>, more: impl IntoIter
         known.with_unit = known.with_unit.take().or(column.with_unit);
         known.target = known.target.max(column.target);
         known.has_words |= column.has_words;
+        known.has_offsets |= column.has_offsets;
         known.is_stored |= column.is_stored;
         column.plain_example.iter().for_each(|example| known.take_plain_example(example));
     }
@@ -199,8 +231,8 @@ pub(crate) fn settle_evidence(columns: &mut Vec<SpelledColumn>, has_numbers_as_t
         }
     }
     let are_codes = |column: &SpelledColumn| column.is_numbers() && column.misfit.is_none() && !has_numbers_as_text;
-    columns
-        .retain(|column| !column.is_plain() || column.is_documents() || column.has_only_values() && !are_codes(column));
+    let is_read = |column: &SpelledColumn| !column.is_plain() || column.has_only_values() && !are_codes(column);
+    columns.retain(|column| is_read(column) || column.is_documents() || column.has_unknown_form());
 }
 
 impl SpelledColumn {
@@ -217,6 +249,8 @@ impl SpelledColumn {
             lead: 0,
             plain_example: None,
             has_words: false,
+            has_offsets: false,
+            unknown_form: None,
             is_stored: false,
         }
     }
@@ -253,6 +287,19 @@ impl SpelledColumn {
         self.example.is_none()
     }
 
+    pub fn has_offsets(&self) -> bool {
+        self.has_offsets
+    }
+
+    pub fn has_decimal_commas(&self) -> bool {
+        self.is_numbers() && self.spelling() == Some(Spelling::DecimalComma)
+    }
+
+    /// Whether a column of this type can have such values.
+    pub fn applies_to(&self, data_type: &DataType) -> bool {
+        data_type.is_string() || self.has_unknown_form() && data_type.is_nested()
+    }
+
     /// Whether a text such as `NA` stands among the values.
     pub fn has_misfit(&self) -> bool {
         self.misfit.is_some()
@@ -271,6 +318,12 @@ impl SpelledColumn {
             |column: &Self| depends_on_spelling(column.example.as_deref().unwrap_or_default(), column.is_dates());
         let differs = self.is_unambiguous() && self.spelling() != other.spelling();
         self.is_dates() == other.is_dates() && is_local(self) && other.spelling().is_some() && differs
+    }
+
+    /// Whether the texts of both columns cannot be read by one spelling.
+    pub fn disagrees_with(&self, other: &Self) -> bool {
+        let differ = self.is_numbers() && other.is_numbers() && self.has_decimal_commas() != other.has_decimal_commas();
+        differ || self.contradicts(other) && other.contradicts(self)
     }
 
     fn has_only_values(&self) -> bool {

@@ -33,7 +33,7 @@ pub(crate) mod uuids;
 mod view;
 mod workbooks;
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
@@ -190,9 +190,9 @@ pub struct TypeGuesses {
 impl TypeGuesses {
     /// Forgets the spelling of columns that are not text, or that the query wants as text, and settles the others.
     fn keep_spelled_texts(&mut self, schema: &Schema, told: &ReadOptions, has_numbers_as_text: bool) {
-        let texts = schema.fields().iter().filter(|field| field.data_type().is_string());
-        let texts: HashSet<&String> = texts.map(|field| field.name()).collect();
-        self.spelled.retain(|it| !told.csv.is_all_text && texts.contains(&it.name) && !self.told.contains(&it.name));
+        let types: HashMap<_, _> = schema.fields().iter().map(|field| (field.name(), field.data_type())).collect();
+        let applies = |it: &SpelledColumn| types.get(&it.name).is_some_and(|of| it.applies_to(of));
+        self.spelled.retain(|it| !told.csv.is_all_text && applies(it) && !self.told.contains(&it.name));
         settle_evidence(&mut self.spelled, has_numbers_as_text);
     }
 }

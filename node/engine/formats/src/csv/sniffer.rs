@@ -165,9 +165,21 @@ fn is_data(records: &RecordParser, spelling: &ValueFormats) -> bool {
             || holds(known, field, spelling)
             || is_spelled_like(known, field) && widen_to_hold(&DataType::Null, field, spelling) == DataType::Utf8View
     };
-    if records.width(1) != first.len() || !first.iter().zip(&below).all(fits) {
+    // A row may have the only fraction or the only missing value of its column.
+    let may_fit = |(field, known): (&&str, &DataType)| {
+        fits((field, known)) || is_placeholder(field) || widen_to_hold(known, field, spelling) != DataType::Utf8View
+    };
+    if records.width(1) != first.len() {
         return false;
     }
+    // No header has a date above a column of dates.
+    if first.iter().zip(&below).any(|(field, known)| known.is_temporal() && is_date(field)) {
+        return true;
+    }
+    if !first.iter().zip(&below).all(may_fit) {
+        return false;
+    }
+    let are_numbers = first.iter().all(|field| float(field, spelling.decimal).is_some());
     let numbers: Vec<i64> = first.iter().filter_map(|field| field.parse().ok()).collect();
     // `region,1,2,3` is a header of months, but `1,2,3` is data.
     let counts =
@@ -176,6 +188,7 @@ fn is_data(records: &RecordParser, spelling: &ValueFormats) -> bool {
     let has_years = |column| (1..records.len()).all(|record| is_year(str_of(records.field(record, column))));
     let is_value = |(column, (field, known)): (usize, (&&str, &DataType))| match known {
         DataType::Null => false,
+        _ if !fits((field, known)) => are_numbers,
         DataType::Utf8View => spelled_kind(records, column).is_some_and(|is_such| is_such(field)) && is_no_name(field),
         _ => match widen_to_hold(&DataType::Null, field, spelling) {
             DataType::Int64 => !counts && (!is_year(field) || has_years(column)),
@@ -356,6 +369,12 @@ mod tests {
             ("1,20.5,2026-01-01\n2,30.5,2026-01-02\n", false),
             ("1,2\n3,4\n", false),
             ("Ada,30\nIvo,25\n", false),
+            ("2026-01-15,ann,7.5\n2026-01-16,bo,8\n", false),
+            ("2026-01-15,ann,sick\n2026-01-16,bo,8\n", false),
+            ("2026-01-15 08:00:00,ann\n2026-01-16,bo\n", false),
+            ("7,ann,NA\n9,bo,8\n", false),
+            ("7.5\n8\n6\n", false),
+            ("name,0.5,0.9\nann,1,2\n", true),
             ("name,age\nIvo,25\n", true),
             ("name,city\nIvo,Oslo\n", true),
             ("region,2024,2025\nNord,5,6\n", true),

@@ -11,6 +11,7 @@
 //! Values meet where they are *compared*, and where they are *merged* into one column, as by `CASE` and `UNION`.
 
 mod table;
+mod warnings;
 
 use std::sync::Arc;
 
@@ -29,6 +30,7 @@ use shoal_functions::{
 use shoal_types::Error;
 
 use self::table::{Conversion, Family, conversion, item_type, refusal};
+pub use self::warnings::conversion_warnings;
 use super::operands::{Operand, compared, join_keys, merged, rewrite_in_subquery};
 use super::rewrite_expressions::rewrite_node;
 
@@ -297,6 +299,14 @@ fn search(mut list: Operand, mut value: Operand) -> DfResult<bool> {
 /// The default of `lag` and `lead` gets the type of their column, so it must lose nothing by that.
 fn check_default(value: &Operand, default: &Operand) -> DfResult<()> {
     let place = "lag or lead and its default";
+    let is_bit = |given: ScalarValue| match given {
+        ScalarValue::Boolean(_) => value.of.is_integer(),
+        ScalarValue::Int32(Some(0 | 1)) | ScalarValue::Int64(Some(0 | 1)) => value.of == DataType::Boolean,
+        _ => false,
+    };
+    if constant(default.expr).is_some_and(is_bit) {
+        return Ok(());
+    }
     let conversion =
         conversion(&value.of, &default.of).ok_or_else(|| external(refusal(&value.of, &default.of, place)))?;
     if conversion == Conversion::TextIsRead(Family::Span) {

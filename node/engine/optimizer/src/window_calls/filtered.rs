@@ -8,9 +8,9 @@ use arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::cast::as_boolean_array;
 use datafusion::common::{Result as DfResult, ScalarValue, internal_err};
 use datafusion::logical_expr::function::AccumulatorArgs;
-use datafusion::logical_expr::{Accumulator, AggregateUDF, AggregateUDFImpl, ReversedUDAF, Signature};
+use datafusion::logical_expr::{Accumulator, AggregateUDF, AggregateUDFImpl, Signature};
 
-/// Wraps an aggregate, and keeps its name.
+/// Wraps an aggregate, and keeps its name. It is never reversed.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub struct FilteredAggregate {
     pub plain: Arc<AggregateUDF>,
@@ -50,13 +50,6 @@ impl AggregateUDFImpl for FilteredAggregate {
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
         Ok(Box::new(FilteredAccumulator(self.plain.create_sliding_accumulator(without_filter(args))?)))
-    }
-
-    fn reverse_expr(&self) -> ReversedUDAF {
-        match self.plain.reverse_udf() {
-            ReversedUDAF::Identical => ReversedUDAF::Identical,
-            ReversedUDAF::Reversed(_) | ReversedUDAF::NotSupported => ReversedUDAF::NotSupported,
-        }
     }
 
     fn default_value(&self, data_type: &DataType) -> DfResult<ScalarValue> {

@@ -37,6 +37,23 @@ pub(super) fn expand_group_by_all(select: &mut Select, is_aggregate: IsAggregate
     }
 }
 
+/// Replaces the positions in `ROLLUP`, `CUBE` and `GROUPING SETS` by their outputs. DataFusion takes them for constants.
+pub(super) fn expand_positions_in_sets(select: &mut Select, is_aggregate: IsAggregate<'_>) {
+    let outputs: Vec<&Expr> = select.projection.iter().map_while(tree::expression_of).collect();
+    let GroupByExpr::Expressions(terms, _) = &mut select.group_by else { return };
+    for term in terms {
+        let (Expr::Rollup(sets) | Expr::Cube(sets) | Expr::GroupingSets(sets)) = term else { continue };
+        for key in sets.iter_mut().flatten() {
+            if let Expr::Value(position) = key
+                && let Some(at) = position.to_string().parse::<usize>().ok().and_then(|it| it.checked_sub(1))
+                && let Some(output) = outputs.get(at).filter(|output| is_key(output, is_aggregate))
+            {
+                key.clone_from(output);
+            }
+        }
+    }
+}
+
 fn is_key(output: &Expr, is_aggregate: IsAggregate<'_>) -> bool {
     !any_own_expression(output, |part| is_window_call(part) || is_aggregate_call(part, is_aggregate))
 }

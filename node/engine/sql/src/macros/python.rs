@@ -43,6 +43,9 @@ const SETTINGS: [&str; 11] = [
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize)]
 pub struct PythonFunction {
     pub name: String,
+    /// See [`MacroDefinition::creation_id`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) creation_id: Option<String>,
     /// Its parameters and result, for people.
     pub(super) signature: String,
     /// As they were written, since Python tells capitals apart.
@@ -249,7 +252,7 @@ mod tests {
             let clauses = [format!("AS $${source}$$"), "LANGUAGE python".to_owned(), "STRICT".to_owned()];
             let given: Vec<_> = chosen.iter().map(|at| clauses[*at].as_str()).collect();
             let statement = format!("CREATE FUNCTION s.f(x INT) RETURNS INT {}", given.join(" "));
-            let parsed = MacroDefinition { statement, settings: Default::default() }.parse();
+            let parsed = MacroDefinition { statement, settings: Default::default(), creation_id: None }.parse();
             let count = |clause: usize| chosen.iter().filter(|at| **at == clause).count();
             let expected = (count(0) == 1 && count(1) == 1 && count(2) < 2).then_some((source, count(2) == 1));
             prop_assert_eq!(parsed.ok().and_then(|it| it.python).map(|it| (it.source, it.is_strict)), expected);

@@ -58,6 +58,9 @@ pub struct MacroDefinition {
     /// The CREATE statement as its author wrote it.
     pub statement: String,
     pub settings: SessionSettings,
+    /// Identifies the execution of the CREATE statement of a Python function. Two creations share no process.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creation_id: Option<String>,
 }
 
 impl MacroName {
@@ -83,9 +86,21 @@ impl MacroDefinition {
         serde_json::from_str(encoded).map_err(|_| damaged())
     }
 
+    /// Removes the creation id from an encoded definition, so that equal statements compare equal.
+    pub fn without_creation_id(encoded: &str) -> String {
+        let decoded = Self::decode(encoded).ok().filter(|it| it.creation_id.is_some());
+        let stripped = decoded.and_then(|it| Self { creation_id: None, ..it }.encode().ok());
+        stripped.unwrap_or_else(|| encoded.to_owned())
+    }
+
     pub fn parse(&self) -> Result<Box<CreateMacro>> {
         match parse_macro_statement(&self.statement, &Parameters::without_values(Some(self.settings.clone())))? {
-            Some(MacroStatement::Create(create)) => Ok(create),
+            Some(MacroStatement::Create(mut create)) => {
+                if let Some(function) = &mut create.python {
+                    function.creation_id.clone_from(&self.creation_id);
+                }
+                Ok(create)
+            }
             _ => Err(damaged()),
         }
     }
@@ -240,6 +255,22 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn creations_of_a_function_differ_only_in_their_ids() {
+        let created = |id: Option<&str>| MacroDefinition {
+            statement: "CREATE FUNCTION s.f() RETURNS INT LANGUAGE python AS 'return 1'".into(),
+            settings: Default::default(),
+            creation_id: id.map(str::to_owned),
+        };
+        let [without_id, first, second] = [None, Some("1"), Some("2")].map(|id| created(id).encode().unwrap());
+        let function = |encoded: &str| MacroDefinition::decode(encoded).unwrap().parse().unwrap().python;
+        assert_ne!(function(&first), function(&second));
+        assert!(!without_id.contains("creation_id"));
+        for encoded in [&without_id, &first, &second] {
+            assert_eq!(MacroDefinition::without_creation_id(encoded), without_id);
+        }
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
 
@@ -249,7 +280,8 @@ mod tests {
         ) {
             let usage = format!("s.m({})", given.join(", "));
             let parse = |end: &str| {
-                MacroDefinition { statement: format!("create macro {usage} as {end}"), settings: Default::default() }.parse()
+                let statement = format!("create macro {usage} as {end}");
+                MacroDefinition { statement, settings: Default::default(), creation_id: None }.parse()
             };
             let names: std::collections::BTreeSet<_> = given.iter().map(|it| &it[..1]).collect();
             prop_assert_eq!(parse("1;").ok().map(|it| it.usage()), (names.len() == given.len()).then(|| usage.clone()));

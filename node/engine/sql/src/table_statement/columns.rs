@@ -6,6 +6,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::declared_rules::{CONSTRAINTS, DeclaredCheck, DeclaredRules};
 use super::parser::{ParseResult, StatementParser, refuse};
 use super::tree::{call, cast, named, select, text};
+use crate::words::is_word;
 
 /// How deep structs and maps may nest.
 const DEPTH_MAX: usize = 32;
@@ -21,6 +22,8 @@ pub struct DeclaredColumns {
     names: Vec<Ident>,
     /// For each, an expression of its type. It is planned and never run.
     samples: Vec<Expr>,
+    /// The places of the columns that are declared as `uuid`.
+    uuids: Vec<usize>,
 }
 
 impl DeclaredColumns {
@@ -35,6 +38,10 @@ impl DeclaredColumns {
     /// Whether the column at this place is declared as `jsonb`.
     pub fn is_document(&self, at: usize) -> bool {
         matches!(self.samples.get(at), Some(Expr::Cast { data_type: DataType::JSONB, .. }))
+    }
+
+    pub fn is_uuid(&self, at: usize) -> bool {
+        self.uuids.contains(&at)
     }
 
     /// `SELECT CAST(NULL AS type) AS name, …`: types mean what they mean in a query.
@@ -107,6 +114,9 @@ impl StatementParser {
     pub(super) fn column_type(&mut self, columns: &mut DeclaredColumns, name: Ident) -> ParseResult<()> {
         if columns.names.iter().any(|earlier| earlier.value.eq_ignore_ascii_case(&name.value)) {
             return refuse(format!("the column {name} is declared twice"), "give each column a name of its own");
+        }
+        if is_word(&self.inner.peek_token().token, "UUID") {
+            columns.uuids.push(columns.names.len());
         }
         let sample = self.sample_of_type(0)?;
         columns.rules.push(DeclaredRules::of_type(&sample));

@@ -47,7 +47,8 @@ pub(super) fn assigned_name(at: usize) -> String {
 /// Prepares the values of one column. DEFAULT becomes a [`default_mark`].
 ///
 /// VALUES would find a common type for them, in which `'007'` beside `8` loses its zeros, and a fraction its digits.
-/// So literals of several kinds become texts, which the writer converts.
+/// So literals of several kinds become texts, which the writer converts. Until [`clear_marks`], double quotes
+/// mark those that were numbers.
 pub(super) fn prepare_values(mut values: Vec<&mut Expr>) {
     for value in &mut values {
         // An integer parameter stands in parentheses.
@@ -62,8 +63,7 @@ pub(super) fn prepare_values(mut values: Vec<&mut Expr>) {
         }
     }
     values.retain(|value| !matches!(value, Expr::Value(value) if value.value == Value::Null) && !is_default(value));
-    let is_text =
-        |value: &Expr| matches!(value, Expr::Value(value) if matches!(value.value, Value::SingleQuotedString(_)));
+    let is_text = |value: &Expr| matches!(value, Expr::Value(value) if matches!(value.value, Value::SingleQuotedString(_) | Value::DoubleQuotedString(_)));
     let is_integer = |value: &Expr| number_literal(value).is_some_and(|number| number.parse::<i64>().is_ok());
     // Without a literal they may be lists or structs, which no text holds.
     let has_literal = values.iter().any(|value| is_text(value) || number_literal(value).is_some());
@@ -72,7 +72,7 @@ pub(super) fn prepare_values(mut values: Vec<&mut Expr>) {
     }
     for value in values.into_iter().filter(|value| !is_text(value)) {
         *value = match number_literal(value) {
-            Some(number) => text(Some(&number)),
+            Some(number) => Expr::value(Value::DoubleQuotedString(number)),
             None => cast(take(value), DataType::Varchar(None)),
         };
     }
@@ -87,11 +87,21 @@ fn is_default(value: &Expr) -> bool {
     matches!(value, Expr::Value(value) if matches!(&value.value, Value::Placeholder(word) if word == "DEFAULT"))
 }
 
-/// Makes NULL of the defaults that the table does not declare.
-pub(super) fn clear_defaults(query: &mut impl VisitMut) {
+/// Returns the digits of a literal that [`prepare_values`] has marked as a number.
+pub(super) fn marked_number(value: &Expr) -> Option<&str> {
+    match value {
+        Expr::Value(value) if let Value::DoubleQuotedString(digits) = &value.value => Some(digits),
+        _ => None,
+    }
+}
+
+/// Makes NULL of the defaults that the table does not declare, and plain strings of the marked numbers.
+pub(super) fn clear_marks(query: &mut impl VisitMut) {
     rewrite_expressions(query, |value| {
         if is_default(value) {
             *value = text(None);
+        } else if let Some(digits) = marked_number(value) {
+            *value = text(Some(digits));
         }
     });
 }

@@ -11,6 +11,9 @@ use datafusion::common::Result as DfResult;
 use datafusion::functions_aggregate::expr_fn::min;
 use datafusion::logical_expr::{Aggregate, Distinct, Expr, LogicalPlan, Projection};
 
+/// Begins the alias of the aggregate that chooses the text of a group.
+pub(super) const SHOWN_TEXT: &str = "__shoal_text_";
+
 /// Returns a plan with the columns of a `GROUP BY` or a `DISTINCT`, if one of its keys has an `identity`.
 pub(super) fn with_equal_keys_merged(
     node: &LogicalPlan,
@@ -28,7 +31,7 @@ pub(super) fn with_equal_keys_merged(
         if let Some(identity) = identity(key) {
             places[at] = key_count + calls.len();
             let text = std::mem::replace(key, identity.alias(format!("__shoal_identity_{at}")));
-            calls.push(min(text.unalias()).alias(format!("__shoal_text_{at}")));
+            calls.push(min(text.unalias()).alias(format!("{SHOWN_TEXT}{at}")));
         }
     }
     if key_count + calls.len() == places.len() {

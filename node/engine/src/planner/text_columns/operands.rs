@@ -4,6 +4,7 @@ use arrow::datatypes::DataType;
 use datafusion::logical_expr::expr::{ScalarFunction, Sort};
 use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, Subquery, WindowFrameUnits, lit};
+use shoal_arrow::function_names::DECIMAL_COMMA;
 use shoal_sql::RowAction;
 use shoal_tables::spelling::{SpelledColumn, is_reader};
 
@@ -28,7 +29,7 @@ const OF_VALUES: [&str; 9] = [
 pub(super) struct Operands<'a> {
     pub spelled: &'a [SpelledOrigin],
     pub uses: &'a mut [ColumnUse],
-    pub scope: &'a OriginScope,
+    pub scope: &'a OriginScope<'a>,
 }
 
 impl<'a> Operands<'a> {
@@ -155,6 +156,7 @@ impl<'a> Operands<'a> {
         if is_reader(name)
             || name == "arrow_typeof"
             || name == "typeof"
+            || name == DECIMAL_COMMA
             || call.args.iter().all(|arg| self.column(arg).is_none())
         {
             return;
@@ -202,7 +204,9 @@ impl<'a> Operands<'a> {
     fn cast(&mut self, operand: &mut Expr, to: &DataType, is_try: bool) {
         match self.column(operand) {
             Some(column) if !column.spells(to) => self.text(operand),
-            Some(column) if is_try && column.is_unambiguous() => self.read(operand, column, true),
+            Some(column) if is_try && column.is_unambiguous() && !self.disagree(operand) => {
+                self.read(operand, column, true)
+            }
             _ => self.value(operand),
         }
     }
@@ -217,9 +221,18 @@ impl<'a> Operands<'a> {
 
     fn value(&mut self, operand: &mut Expr) {
         self.scope.origins(operand).into_iter().for_each(|at| self.uses[at].as_value = true);
+        if self.disagree(operand) {
+            self.require_types(&self.scope.origins(operand));
+        }
         if let Some(column) = self.column(operand) {
             self.read(operand, column, false);
         }
+    }
+
+    /// Whether an operand has the texts of columns that no one spelling reads, as after a union.
+    fn disagree(&self, operand: &Expr) -> bool {
+        let columns: Vec<_> = self.scope.origins(operand).into_iter().map(|at| &self.spelled[at].column).collect();
+        columns.iter().any(|one| columns.iter().any(|other| one.disagrees_with(other)))
     }
 
     fn text(&mut self, operand: &Expr) {

@@ -4,10 +4,12 @@ use std::collections::{BTreeSet, HashMap};
 
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchema, Result as DfResult, TableReference};
-use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, Subquery};
-use shoal_arrow::function_names::{JSON_DELETE, JSON_DOCUMENT, JSON_EXTRACT, JSON_MERGE};
+use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, Subquery};
+use shoal_arrow::function_names::{DECIMAL_COMMA, JSON_DELETE, JSON_DOCUMENT, JSON_EXTRACT, JSON_MERGE};
 use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_tables::spelling::{PlainFunction, is_reader};
+
+use super::SpelledOrigin;
 
 /// The indexes of the spelled columns whose values an expression or a column has.
 pub(super) type Origins = BTreeSet<usize>;
@@ -21,9 +23,12 @@ const CHOOSERS: [&str; 4] = ["coalesce", "nvl", "ifnull", "nullif"];
 /// Aggregates and window functions that return their first argument at some row.
 const PICKERS: [&str; 7] = ["first_value", "last_value", "nth_value", "any_value", "lag", "lead", "mode"];
 
+/// Functions after which a text still spells what it did.
+const TIDYING: [&str; 5] = ["btrim", "ltrim", "rtrim", "upper", "lower"];
+
 /// The columns that the expressions of a node can name.
 #[derive(Clone)]
-pub(super) struct OriginScope {
+pub(super) struct OriginScope<'a> {
     pub schema: DFSchema,
     pub columns: HashMap<Column, Origins>,
     /// The columns of the queries around a subquery.
@@ -34,9 +39,11 @@ pub(super) struct OriginScope {
     pub follows_extremes: bool,
     /// The origin of the texts that are marked as documents, if they are followed.
     pub documents: Option<usize>,
+    /// The followed columns, if their values are also followed where no reader does: into lists, structs and `trim`.
+    pub derived_from: Option<&'a [SpelledOrigin]>,
 }
 
-impl OriginScope {
+impl OriginScope<'_> {
     /// `inputs` has the origins of the columns of each of the node's inputs.
     pub(super) fn of(node: &LogicalPlan, inputs: &[Vec<Origins>], outer: &HashMap<Column, Origins>) -> Self {
         let (mut schema, mut columns) = (DFSchema::empty(), HashMap::new());
@@ -45,7 +52,15 @@ impl OriginScope {
             let all = input.schema().columns().into_iter().zip(origins.iter().cloned());
             columns.extend(all.filter(|(_, origins)| !origins.is_empty()));
         }
-        Self { schema, columns, outer: outer.clone(), subqueries: Vec::new(), follows_extremes: false, documents: None }
+        Self {
+            schema,
+            columns,
+            outer: outer.clone(),
+            subqueries: Vec::new(),
+            follows_extremes: false,
+            documents: None,
+            derived_from: None,
+        }
     }
 
     pub(super) fn origins(&self, expr: &Expr) -> Origins {
@@ -59,7 +74,9 @@ impl OriginScope {
                 of_all(&mut case.when_then_expr.iter().map(|(_, then)| then).chain(&case.else_expr).map(AsRef::as_ref))
             }
             _ if is_document_mark(expr) => self.documents.into_iter().collect(),
-            Expr::ScalarFunction(call) if is_chooser(call.name()) || is_reader(call.name()) => {
+            Expr::ScalarFunction(call)
+                if is_chooser(call.name()) || is_reader(call.name()) || call.name() == DECIMAL_COMMA =>
+            {
                 of_all(&mut call.args.iter())
             }
             Expr::AggregateFunction(call) if PICKERS.contains(&call.func.name()) => {
@@ -69,8 +86,30 @@ impl OriginScope {
                 of_all(&mut call.params.args.iter().take(1))
             }
             _ if self.follows_extremes => of_all(&mut chosen_among(expr).iter()),
-            _ => Origins::new(),
+            _ => self.derived_from.map(|spelled| self.derived_origins(expr, spelled)).unwrap_or_default(),
         }
+    }
+
+    /// Follows values through the calls that put them into a nested value, take them out of one, or only tidy them.
+    fn derived_origins(&self, call: &Expr, spelled: &[SpelledOrigin]) -> Origins {
+        let (name, args) = match call {
+            Expr::ScalarFunction(call) => (call.name(), &call.args),
+            Expr::AggregateFunction(call) => (call.func.name(), &call.params.args),
+            Expr::WindowFunction(call) => (call.fun.name(), &call.params.args),
+            _ => return Origins::new(),
+        };
+        let mut origins: Origins = args.iter().flat_map(|arg| self.origins(arg)).collect();
+        if name == "get_field" {
+            for member in args.iter().filter_map(|arg| arg.as_literal()?.try_as_str()?) {
+                origins.retain(|at| spelled[*at].column.may_be_in_member(member));
+            }
+        }
+        let is_nested = |expr: &Expr| expr.get_type(&self.schema).is_ok_and(|of| of.is_nested());
+        let keeps_values = || match name {
+            _ if name.contains("string") || name.contains("regexp") || name.contains("json") => false,
+            _ => TIDYING.contains(&name) || is_nested(call) || args.first().is_some_and(is_nested),
+        };
+        if origins.is_empty() || keeps_values() { origins } else { Origins::new() }
     }
 
     pub(super) fn of_subquery(&self, subquery: &Subquery) -> Origins {

@@ -31,7 +31,7 @@ use super::origins::OriginScope;
 
 pub(super) struct PlainOperands<'a> {
     pub spelled: &'a [SpelledOrigin],
-    pub scope: &'a OriginScope,
+    pub scope: &'a OriginScope<'a>,
     pub is_changed: &'a mut bool,
 }
 
@@ -94,7 +94,7 @@ impl<'a> PlainOperands<'a> {
         let (column, text) = (self.column(key)?, without_alias(key).clone());
         match column.is_documents() {
             true => Some(function(JSON_CANONICAL).call(vec![text])),
-            false => column.is_times().then(|| PlainFunction::TimeIdentity.call(text)),
+            false => (column.is_times() || !column.is_plain()).then(|| column.time_identity(text)),
         }
     }
 
@@ -244,10 +244,8 @@ impl<'a> PlainOperands<'a> {
         }
         // Numbers that are texts on both sides may be codes.
         for text in operands.into_iter().filter(|_| is_ordered || column.is_dates()) {
-            self.change(
-                text,
-                |it| if is_ordered { column.plain_key(it) } else { PlainFunction::TimeIdentity.call(it) },
-            );
+            let column = self.column(text).filter(|own| own.is_dates() && column.is_dates()).unwrap_or(column);
+            self.change(text, |it| if is_ordered { column.plain_key(it) } else { column.time_identity(it) });
         }
     }
 

@@ -1,6 +1,6 @@
 //! Finds how a plan uses spelled columns, and reads them where it uses their values.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use datafusion::common::tree_node::{self, Transformed, TreeNodeRewriter};
 use datafusion::common::{Column, Result as DfResult};
@@ -9,12 +9,14 @@ use datafusion::logical_expr::{
     Distinct, Expr, JoinConstraint, LogicalPlan, MaterializedCteId, MaterializedCtePlan, Subquery,
 };
 use shoal_arrow::walk::{Walk, WalkPlan};
+use shoal_tables::spelling::SpelledColumn;
 
 use super::SpelledOrigin;
 use super::equal_keys::with_equal_keys_merged;
 use super::operands::Operands;
 use super::origins::{FollowedColumns, OriginScope, Origins, marked_documents};
 use super::plain_operands::{PlainOperands, with_texts_of_keys};
+use super::text_order::TextOrder;
 
 /// The ways in which a plan uses a column.
 #[derive(Debug, Clone, Copy, Default)]
@@ -42,9 +44,11 @@ pub(super) fn rewrite(
     Ok((plan, rewriter.uses))
 }
 
-/// Returns the plan with plain columns read where they are ordered or compared.
-pub(super) fn rewrite_plain(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<LogicalPlan> {
-    let mut rewriter = Rewriter::new(spelled, Pass::Plain, |at| spelled[at].column.is_plain());
+/// Returns the plan with plain columns read where they are ordered or compared. If `merges_dates`, so are the dates in
+/// a local spelling that are still text: `1/3/2024` equals `01/03/2024`.
+pub(super) fn rewrite_plain(plan: LogicalPlan, spelled: &[SpelledOrigin], merges_dates: bool) -> DfResult<LogicalPlan> {
+    let is_followed = |it: &SpelledColumn| it.is_plain() || merges_dates && it.is_dates() && it.is_unambiguous();
+    let mut rewriter = Rewriter::new(spelled, Pass::Plain, |at| is_followed(&spelled[at].column));
     if rewriter.followed.is_empty() {
         return Ok(plan);
     }
@@ -58,11 +62,21 @@ pub(super) fn output_origins(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> Df
     rewriter.rewrite_plan(plan).map(|_| rewriter.done.pop().unwrap_or_default())
 }
 
+/// Returns the warnings about a plan in which all columns are read that can be.
+pub(super) fn warnings(plan: LogicalPlan, spelled: &[SpelledOrigin]) -> DfResult<BTreeSet<String>> {
+    let mut rewriter = Rewriter::new(spelled, Pass::Warnings, |at| !spelled[at].column.is_documents());
+    if !rewriter.followed.is_empty() {
+        rewriter.rewrite_plan(plan)?;
+    }
+    Ok(rewriter.warnings)
+}
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     Spelled,
     Plain,
     Origins,
+    Warnings,
 }
 
 struct Rewriter<'a> {
@@ -70,6 +84,7 @@ struct Rewriter<'a> {
     pass: Pass,
     followed: FollowedColumns,
     uses: Vec<ColumnUse>,
+    warnings: BTreeSet<String>,
     /// Whether a plain column has been read.
     is_changed: bool,
     /// The origins of the columns of each node whose parent is still to come.
@@ -92,7 +107,8 @@ impl TreeNodeRewriter for Rewriter<'_> {
     fn f_up(&mut self, node: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
         let mut inputs = self.done.split_off(self.done.len().saturating_sub(node.inputs().len()));
         let mut scope = OriginScope::of(&node, &inputs, &self.outer);
-        scope.follows_extremes = self.pass != Pass::Spelled;
+        scope.follows_extremes = matches!(self.pass, Pass::Plain | Pass::Origins);
+        scope.derived_from = (self.pass == Pass::Warnings).then_some(self.spelled);
         scope.documents = self.followed.get(&marked_documents()).and_then(|it| it.values().next().copied());
         let types: Vec<_> = node.schema().fields().iter().map(|field| field.data_type().clone()).collect();
         let names = NamePreserver::new(&node);
@@ -105,7 +121,7 @@ impl TreeNodeRewriter for Rewriter<'_> {
                     match self.pass {
                         Pass::Spelled => Operands { spelled, uses: &mut self.uses, scope }.of_expr(&mut expr),
                         Pass::Plain => PlainOperands { spelled, scope, is_changed }.of_expr(&mut expr)?,
-                        Pass::Origins => {}
+                        Pass::Origins | Pass::Warnings => {}
                     }
                     Ok(Transformed::yes(expr))
                 })?;
@@ -117,6 +133,9 @@ impl TreeNodeRewriter for Rewriter<'_> {
             Pass::Plain => PlainOperands { spelled: self.spelled, scope: &scope, is_changed: &mut self.is_changed }
                 .of_node(&mut node),
             Pass::Origins => {}
+            Pass::Warnings => {
+                TextOrder { spelled: self.spelled, scope: &scope, warnings: &mut self.warnings }.check(&node)?
+            }
         }
         // `max` of a column that is read has another type.
         let node = if self.pass == Pass::Spelled || self.is_changed { node.recompute_schema()? } else { node };
@@ -146,7 +165,17 @@ impl<'a> Rewriter<'a> {
             followed.entry(table.clone()).or_default().insert(column.name.clone(), at);
         }
         let (uses, outer) = (vec![ColumnUse::default(); spelled.len()], HashMap::new());
-        Self { spelled, pass, followed, uses, is_changed: false, done: Vec::new(), outer, ctes: Vec::new() }
+        Self {
+            spelled,
+            pass,
+            followed,
+            uses,
+            warnings: BTreeSet::new(),
+            is_changed: false,
+            done: Vec::new(),
+            outer,
+            ctes: Vec::new(),
+        }
     }
 
     fn rewrite_plan(&mut self, plan: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {

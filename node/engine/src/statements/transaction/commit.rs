@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use shoal_delta::{Isolation, JointPart, JointVersion, PreparedCommit, Transaction, commit_jointly};
+use shoal_delta::{DecidingStep, Isolation, JointPart, JointVersion, PreparedCommit, Transaction, commit_jointly};
 use shoal_sql::{OpenTransaction, TableName};
-use shoal_types::{Error, ErrorClass, Result, wire};
+use shoal_types::{Error, ErrorClass, Result, is_remote_url, wire};
 use uuid::Uuid;
 
 use super::fate::Fate;
@@ -41,11 +41,13 @@ pub(super) async fn commit(
             for step in &steps.creations {
                 committer.undo(step).await.map_err(Error::after_write)?;
             }
+            committer.remove_marks(steps).await?;
             Fate::give_up(catalog, transaction).await?;
             journal::close(catalog, transaction).await?;
             return Err(error);
         }
     }
+    committer.remove_marks(steps).await.map_err(Error::after_write)?;
     committer.finish(&steps.rest).await.map_err(Error::after_write)?;
     journal::close(catalog, transaction).await.map_err(Error::after_write)?;
     for Step { folder, .. } in steps.contested.iter().filter(|step| !step.is_drop()) {
@@ -90,6 +92,7 @@ enum PreparedStep {
     ReplaceView(Bytes),
     DropTable(CatalogTable, u64),
     RenameTable(CatalogTable, Option<Box<PreparedCommit>>),
+    KeepReplaced(CatalogTable, u64),
     CreateSchema,
     /// Removes the file of this name.
     Remove(String),
@@ -104,11 +107,12 @@ impl<'a> Committer<'a> {
     async fn decide(&self, steps: &CommitSteps) -> Result<()> {
         let (creations, contested) = self.untaken(steps).await?;
         let (mut prepared, mut parts) = (Vec::new(), Vec::new());
+        let is_provisional = |step: &Step| steps.provisional().iter().any(|it| std::ptr::eq(it, step));
         for step in &creations {
-            prepared.push(self.prepare(step).await?);
+            prepared.push(self.prepare(step, is_provisional(step)).await?);
         }
         for step in &contested {
-            parts.push(self.prepare(step).await?);
+            parts.push(self.prepare(step, false).await?);
         }
         let has_none = steps.creations.is_empty() && steps.contested.is_empty();
         if !prepared.is_empty() || !parts.is_empty() || has_none && !self.catalog.planning.is_repeated() {
@@ -132,6 +136,10 @@ impl<'a> Committer<'a> {
             }
         }
         for (step, prepared) in creations.into_iter().zip(prepared) {
+            if let Some(deciding) = steps.deciding().filter(|_| is_provisional(step)) {
+                let log = self.catalog.stored_log(&step.folder)?;
+                log.mark_undecided(&self.id_of(step), &deciding.folder, self.evidence_of(deciding)?).await?;
+            }
             self.take(step, prepared).await?;
         }
         if parts.len() > 1 {
@@ -150,6 +158,35 @@ impl<'a> Committer<'a> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Tells readers how to see whether a step was taken.
+    fn evidence_of(&self, step: &Step) -> Result<DecidingStep> {
+        let id = self.id_of(step);
+        Ok(match &step.action {
+            StepAction::PutTable { .. } | StepAction::ChangeTable { .. } => {
+                DecidingStep::Commit { id, first_version: self.first_version(&step.folder) }
+            }
+            StepAction::RenameTable { from } => DecidingStep::Commit { id, first_version: self.first_version(from) },
+            StepAction::DropTable { table_id, .. } => DecidingStep::Drop { table_id: table_id.clone() },
+            StepAction::PutView { .. } => DecidingStep::File { name: ViewDefinition::FILE.to_owned(), id },
+            StepAction::KeepReplaced { .. }
+            | StepAction::DropView { .. }
+            | StepAction::CreateSchema
+            | StepAction::DropSchema => return Err(Error::bug("a step that cannot conflict decides a commit")),
+        })
+    }
+
+    async fn remove_marks(&self, steps: &CommitSteps) -> Result<()> {
+        for step in steps.provisional() {
+            self.catalog.stored_log(&step.folder)?.remove_mark(&self.id_of(step)).await?;
+        }
+        Ok(())
+    }
+
+    /// The first version of a table that the transaction has not read.
+    fn first_version(&self, folder: &str) -> u64 {
+        self.transaction.pins.get(folder).map_or(0, |pin| pin.version.saturating_add(1))
     }
 
     async fn take_jointly(&self, steps: Vec<(&Step, PreparedStep)>, created: Vec<JointVersion>) -> Result<()> {
@@ -178,7 +215,7 @@ impl<'a> Committer<'a> {
     async fn finish(&self, rest: &[Step]) -> Result<()> {
         for step in rest {
             if !self.is_taken(step).await? {
-                self.take(step, self.prepare(step).await?).await?;
+                self.take(step, self.prepare(step, false).await?).await?;
             }
         }
         Ok(())
@@ -223,8 +260,7 @@ impl<'a> Committer<'a> {
         let log = self.catalog.stored_log(folder)?;
         Ok(match &step.action {
             StepAction::PutTable { .. } | StepAction::ChangeTable { .. } => {
-                let first = self.transaction.pins.get(folder).map_or(0, |pin| pin.version.saturating_add(1));
-                log.find_commit_from(first, &id).await?.is_some()
+                log.find_commit_from(self.first_version(folder), &id).await?.is_some()
             }
             StepAction::RenameTable { from } => self.has_moved_with(from, &id).await?,
             StepAction::PutView { .. } => {
@@ -237,7 +273,7 @@ impl<'a> Committer<'a> {
             StepAction::DropView { etag } => {
                 store.find(&ViewDefinition::file_name(folder)).await?.is_none_or(|file| file.etag != *etag)
             }
-            StepAction::CreateSchema | StepAction::DropSchema => false,
+            StepAction::KeepReplaced { .. } | StepAction::CreateSchema | StepAction::DropSchema => false,
         })
     }
 
@@ -247,18 +283,17 @@ impl<'a> Committer<'a> {
         // The look-up ends a rename that was interrupted.
         self.latest(from).await?;
         let Some(moved) = self.latest(to).await? else { return Ok(false) };
-        let first = self.transaction.pins.get(from).map_or(0, |pin| pin.version.saturating_add(1));
-        Ok(moved.log.find_commit_from(first, id).await?.is_some())
+        Ok(moved.log.find_commit_from(self.first_version(from), id).await?.is_some())
     }
 
-    async fn prepare(&self, step: &Step) -> Result<PreparedStep> {
+    async fn prepare(&self, step: &Step, awaits_decision: bool) -> Result<PreparedStep> {
         let (catalog, folder, id) = (self.catalog, &step.folder, self.id_of(step));
         let gone = || {
             let what = format!("what this transaction has made of {} is gone", TableName::of_folder(folder));
             Error::invalid(what, "it has ended already; say ROLLBACK, and begin again")
         };
         if self.transaction.changes.names.get(folder).is_some_and(|change| change.was.is_none())
-            && Catalog::new(catalog.planner, catalog.planning).entry(folder).await?.is_some()
+            && self.is_name_in_use(folder).await?
             && !self.is_taken(step).await?
         {
             return Err(conflict(folder, "took the name"));
@@ -275,6 +310,7 @@ impl<'a> Committer<'a> {
                 let (log, replaced) = (catalog.stored_log(folder)?, replaced.as_deref());
                 let operation = if *replaces { "REPLACE TABLE AS SELECT" } else { "CREATE TABLE AS SELECT" };
                 let mut transaction = Transaction::new(id, operation, replaced, Isolation::Replaces);
+                transaction.awaits_decision = awaits_decision;
                 log.prepare_clone(&mut transaction, replaced, (&source.log, &source.snapshot)).await?;
                 let rows = [("numInsertedRows", &transaction.restored), ("numDeletedRows", &transaction.removed)];
                 let metrics = BTreeMap::from(rows.map(|(key, files)| (key.to_owned(), rows_in(files).unsigned_abs())));
@@ -286,7 +322,7 @@ impl<'a> Committer<'a> {
             }
             StepAction::PutView { home, replaces } => {
                 let (view, _) = ViewDefinition::read(catalog.store()?, home).await?.ok_or_else(gone)?;
-                let content = ViewDefinition { created_by: Some(id), ..view }.to_bytes()?;
+                let content = ViewDefinition { created_by: Some(id), awaits_decision, ..view }.to_bytes()?;
                 if *replaces { PreparedStep::ReplaceView(content) } else { PreparedStep::CreateView(content) }
             }
             StepAction::RenameTable { from } => {
@@ -309,6 +345,9 @@ impl<'a> Committer<'a> {
                 let retain_ms =
                     retain_ms.map_or_else(|| own_retention_ms(&table, &TableName::of_folder(folder)), Ok)?;
                 PreparedStep::DropTable(table, retain_ms)
+            }
+            StepAction::KeepReplaced { retain_ms } => {
+                PreparedStep::KeepReplaced(catalog.pinned_table(folder).await?.ok_or_else(gone)?, *retain_ms)
             }
             StepAction::DropView { .. } => PreparedStep::Remove(ViewDefinition::file_name(folder)),
             StepAction::CreateSchema => PreparedStep::CreateSchema,
@@ -348,6 +387,11 @@ impl<'a> Committer<'a> {
             PreparedStep::RenameTable(table, changes) => {
                 let to = self.catalog.stored_log(folder)?;
                 Box::pin(table.log.rename_with(&table.snapshot, &to, &id, changes.as_deref())).await.map(drop)
+            }
+            PreparedStep::KeepReplaced(table, retain_ms) => {
+                Box::pin(table.log.keep_replaced(&table.snapshot, &id, retain_ms)).await?;
+                remind_of_purge(self.catalog, folder, retain_ms).await;
+                Ok(())
             }
             PreparedStep::CreateSchema => {
                 store.create(&format!("{folder}/{SCHEMA_FILE}"), schema_definition(&id)).await.map(drop)
@@ -413,10 +457,17 @@ impl<'a> Committer<'a> {
         }
     }
 
+    /// An undecided name counts too, whichever commit has created it.
+    async fn is_name_in_use(&self, folder: &str) -> Result<bool> {
+        Ok(Catalog::new(self.catalog.planner, self.catalog.planning).live(folder).await?.is_some()
+            || self.latest(folder).await?.is_some()
+            || !is_remote_url(folder) && ViewDefinition::read(self.catalog.store()?, folder).await?.is_some())
+    }
+
     async fn latest(&self, folder: &str) -> Result<Option<CatalogTable>> {
         let log = self.catalog.stored_log(folder)?;
         Ok(log
-            .latest_settled(&self.catalog.planner.delta_snapshots)
+            .latest_even_undecided(&self.catalog.planner.delta_snapshots)
             .await?
             .map(|snapshot| CatalogTable { log, snapshot }))
     }

@@ -46,6 +46,10 @@ pub(super) enum StepAction {
         table_id: String,
         retain_ms: Option<u64>,
     },
+    /// Keeps a copy of a table that was dropped with a retention, and whose name has a new one.
+    KeepReplaced {
+        retain_ms: u64,
+    },
     DropView {
         etag: String,
     },
@@ -93,6 +97,8 @@ impl CommitSteps {
             let action = if *is_created { StepAction::CreateSchema } else { StepAction::DropSchema };
             steps.rest.push(Step { folder: schema.clone(), action });
         }
+        // A rename also frees a name, which no mark guards. So it comes last, where it may be the deciding step.
+        steps.creations.sort_by_key(|step| matches!(step.action, StepAction::RenameTable { .. }));
         steps.obstacle = steps.find_obstacle(catalog);
         // A drop that comes last takes along the rows that have come since the transaction was decided.
         let are_local = !steps.rest.iter().any(|step| step.is_drop() && is_remote_url(&step.folder));
@@ -101,6 +107,16 @@ impl CommitSteps {
             steps.contested.extend(steps.rest.extract_if(.., |step| step.is_drop()));
         }
         steps
+    }
+
+    /// Returns the step that shows whether the transaction is decided.
+    pub(super) fn deciding(&self) -> Option<&Step> {
+        self.contested.iter().find(|step| !step.is_drop()).or(self.contested.first()).or(self.creations.last())
+    }
+
+    /// Returns the creations that precede the decision. Their names have a mark until then.
+    pub(super) fn provisional(&self) -> &[Step] {
+        &self.creations[..self.creations.len().saturating_sub(usize::from(self.contested.is_empty()))]
     }
 
     fn find_obstacle(&self, catalog: &Catalog<'_>) -> Option<&'static str> {
@@ -127,6 +143,8 @@ impl CommitSteps {
             Some((StoredKind::Table, home)) => {
                 let list = if replaces { &mut self.contested } else { &mut self.creations };
                 list.push(step(StepAction::PutTable { home, replaces }));
+                let retain_ms = retain_ms.filter(|ms| replaces && *ms > 0);
+                self.rest.extend(retain_ms.map(|retain_ms| step(StepAction::KeepReplaced { retain_ms })));
             }
             Some((StoredKind::View, home)) => {
                 let list = if replaces { &mut self.rest } else { &mut self.creations };

@@ -13,7 +13,7 @@ use crate::table::{OpenTable, TableSnapshot};
 const PREFIX: &str = "__shoal_spellings ";
 
 /// The key in a column's metadata. `shoal-delta` keeps it.
-const METADATA_KEY: &str = "shoal.spelling";
+pub const COLUMN_KEY: &str = "shoal.spelling";
 
 /// Returns the value of [`SPELLINGS_KEY`], unless there are no spellings.
 pub fn encode_spellings(columns: Vec<SpelledColumn>) -> Option<String> {
@@ -49,14 +49,18 @@ pub fn mark_documents(field: &mut Field) {
 
 fn store(field: &mut Field, column: &SpelledColumn) {
     if let Ok(json) = serde_json::to_string(column) {
-        field.metadata_mut().insert(METADATA_KEY.to_owned(), json);
+        field.metadata_mut().insert(COLUMN_KEY.to_owned(), json);
     }
 }
 
 /// Returns the spelling in the metadata of a table's column.
 pub fn stored_spelling(field: &Field) -> Option<SpelledColumn> {
-    let column: SpelledColumn = serde_json::from_str(field.metadata().get(METADATA_KEY)?).ok()?;
-    field.data_type().is_string().then(|| SpelledColumn { name: field.name().clone(), is_stored: true, ..column })
+    let column: SpelledColumn = serde_json::from_str(field.metadata().get(COLUMN_KEY)?).ok()?;
+    column.applies_to(field.data_type()).then(|| SpelledColumn {
+        name: field.name().clone(),
+        is_stored: true,
+        ..column
+    })
 }
 
 pub(crate) fn stored_spellings(schema: &Schema) -> Vec<SpelledColumn> {
@@ -67,14 +71,14 @@ pub(crate) fn stored_spellings(schema: &Schema) -> Vec<SpelledColumn> {
 pub fn spellings_of_file(schema: &Schema) -> Vec<SpelledColumn> {
     let encoded = schema.metadata().get(SPELLINGS_KEY);
     let columns: Vec<SpelledColumn> = encoded.and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default();
-    let is_text = |it: &SpelledColumn| schema.field_with_name(&it.name).is_ok_and(|it| it.data_type().is_string());
-    columns.into_iter().filter(is_text).map(|column| SpelledColumn { is_stored: true, ..column }).collect()
+    let applies = |it: &SpelledColumn| schema.field_with_name(&it.name).is_ok_and(|of| it.applies_to(of.data_type()));
+    columns.into_iter().filter(applies).map(|column| SpelledColumn { is_stored: true, ..column }).collect()
 }
 
 impl TableSnapshot {
     /// Whether a text column may spell dates or numbers.
     pub fn may_have_spellings(&self) -> bool {
-        self.delta.as_ref().is_none_or(|delta| memchr::memmem::find(&delta.schema, METADATA_KEY.as_bytes()).is_some())
+        self.delta.as_ref().is_none_or(|delta| memchr::memmem::find(&delta.schema, COLUMN_KEY.as_bytes()).is_some())
     }
 }
 

@@ -8,9 +8,10 @@ use arrow::array::{ArrayRef, AsArray, StringViewArray, TimestampNanosecondArray}
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, TimeUnit};
 use chrono::{NaiveDateTime, Timelike};
-use datafusion::common::Result as DfResult;
+use datafusion::common::{Result as DfResult, ScalarValue};
+use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    self, ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility, lit,
 };
 use shoal_formats::spelling::date::WrittenDate;
 use shoal_formats::spelling::{Spelling, is_placeholder};
@@ -98,11 +99,27 @@ impl SpelledColumn {
             true => PlainFunction::Moment,
             false => PlainFunction::Time,
         };
-        function.call(text)
+        function.call(self.in_standard_spelling(text))
     }
 
     pub fn plain_key(&self, text: Expr) -> Expr {
-        (if self.is_numbers() { PlainFunction::NumberKey } else { PlainFunction::TimeKey }).call(text)
+        let function = if self.is_numbers() { PlainFunction::NumberKey } else { PlainFunction::TimeKey };
+        function.call(self.in_standard_spelling(text))
+    }
+
+    /// Returns what is equal for all texts that spell the same time.
+    pub fn time_identity(&self, text: Expr) -> Expr {
+        PlainFunction::TimeIdentity.call(self.in_standard_spelling(text))
+    }
+
+    /// Gives dates in a local spelling that of ISO, and leaves other texts as they are.
+    fn in_standard_spelling(&self, text: Expr) -> Expr {
+        if self.is_plain() {
+            return text;
+        }
+        let arguments = vec![text.clone(), lit(self.assumed_spelling().name()), lit(ScalarValue::Utf8(None))];
+        let time = SpelledType::Timestamp.function().call(arguments);
+        coalesce(vec![logical_expr::cast(time, DataType::Utf8View), text])
     }
 
     pub fn plain_choice(&self, text: Expr) -> Expr {

@@ -33,7 +33,11 @@ impl SpelledColumn {
             } else {
                 "decimal points and decimal commas"
             };
-            let hint = format!("query files that differ apart; for the order of texts: {}", self.as_text());
+            let remedy = match self.is_stored {
+                true => "rewrite the column in one format, with an UPDATE",
+                false => "query files that differ apart",
+            };
+            let hint = format!("{remedy}; for the order of texts: {}", self.as_text());
             (format!("column '{name}' has {kind}s with {how}"), hint)
         } else if self.spelling().is_none() {
             let option = |spelling: &Spelling| match spelling {
@@ -75,6 +79,16 @@ impl SpelledColumn {
             self.name
         );
         Error::invalid(what, "give that column its real type: make the table from read_csv('…', real_types => true)")
+    }
+
+    /// Returns the warning for a query that orders its values as strings.
+    pub fn text_order_warning(&self) -> String {
+        let (name, value) = (&self.name, self.example.as_ref().or(self.plain_example.as_ref()));
+        let such_as = value.filter(|it| !it.is_empty()).map(|it| format!(" such as '{it}'")).unwrap_or_default();
+        format!(
+            "values{such_as} from the column {name} are ordered as text here, not as numbers or times; convert them \
+             with try_cast or strptime, or cast them to VARCHAR to keep the order of text"
+        )
     }
 
     /// Says how to take the unit off. Parentheses stand for a minus.

@@ -60,8 +60,12 @@ pub(super) fn sample(
 ) -> Result<()> {
     let guessed = if told.is_all_text { DataType::Utf8View } else { DataType::Null };
     let dialect = &opened.dialect;
-    let column =
-        |_| ColumnGuess { data_type: guessed.clone(), text_at: None, sniffer: spelling_sniffer(dialect, told) };
+    let column = |_| ColumnGuess {
+        data_type: guessed.clone(),
+        text_at: None,
+        sniffer: spelling_sniffer(dialect, told),
+        typed_values: 0,
+    };
     let mut columns: Vec<ColumnGuess> = opened.columns.iter().map(column).collect();
     let (mut records, mut rest, mut before) = (RecordParser::new(dialect), text, 0);
     while !rest.is_empty() {
@@ -128,6 +132,8 @@ struct ColumnGuess {
     /// The first value and its record, if that value was text. Numbers may follow it.
     text_at: Option<(u64, String)>,
     sniffer: SpellingSniffer,
+    /// The number of values before the column became text.
+    typed_values: u64,
 }
 
 impl ColumnGuess {
@@ -140,6 +146,7 @@ impl ColumnGuess {
             return Some((at, value, type_name(&widen_to_hold(&DataType::Null, text, spelling))));
         }
         if holds(&self.data_type, text, spelling) {
+            self.typed_values += 1;
             return None;
         }
         let wider = widen_to_hold(&self.data_type, text, spelling);
@@ -151,9 +158,15 @@ impl ColumnGuess {
             }
             (DataType::Utf8View, was) => {
                 self.sniffer.see_values_of(&was);
+                if was != DataType::Boolean {
+                    self.sniffer.count_earlier_values(self.typed_values);
+                }
                 Some((record, shorten_value(text), type_name(&was)))
             }
-            _ => None,
+            _ => {
+                self.typed_values += 1;
+                None
+            }
         }
     }
 }

@@ -1,11 +1,14 @@
 //! Infers the schema of JSON files from samples.
 
+mod nested_texts;
+
 use std::collections::HashSet;
 
 use arrow::datatypes::{DataType, Field, Schema};
 use indexmap::IndexMap;
 use shoal_types::Result;
 
+use self::nested_texts::NestedTexts;
 use super::records::{SampledFile, bad};
 use crate::csv::{ColumnRef, CsvOptions};
 use crate::json::{InferredType, JsonParser, JsonReadError, JsonType, ObjectFinder, has_lines, infer_sample};
@@ -58,23 +61,25 @@ pub(super) fn sample(
     let mut sniffers = IndexMap::new();
     let mut with_numbers = HashSet::new();
     // A sample may end inside an object, and the scan reports what else is wrong.
-    let _ = sniff_texts(sample, told, &mut sniffers, &mut with_numbers);
+    let mut nested = NestedTexts { told, sniffers: IndexMap::new() };
+    let _ = sniff_texts(sample, &mut nested, &mut sniffers, &mut with_numbers);
     for (_, sniffer) in sniffers.iter_mut().filter(|(name, _)| with_numbers.contains(*name)) {
         sniffer.see_values_of(&DataType::Float64);
     }
     let spelled = sniffers.into_iter().filter_map(|(name, sniffer)| sniffer.finish(&name, &snapshot.name));
     merge_evidence(&mut opened.spelled, spelled);
+    merge_evidence(&mut opened.spelled, nested.finish(&snapshot.name));
     Ok(())
 }
 
 /// Shows the texts among the members of each row to a sniffer for that member, and notes those with numbers.
 fn sniff_texts(
     sample: &[u8],
-    told: &CsvOptions,
+    nested: &mut NestedTexts<'_>,
     sniffers: &mut IndexMap<String, SpellingSniffer>,
     with_numbers: &mut HashSet<String>,
 ) -> Result<(), JsonReadError> {
-    let (mut objects, mut at) = (ObjectFinder::default(), 0);
+    let (mut objects, mut at, told) = (ObjectFinder::default(), 0, nested.told);
     for rows in 0.. {
         let is_decided = rows >= SNIFFED_ROWS_MIN && sniffers.values().all(SpellingSniffer::has_given_up);
         let Some(start) = objects.next(sample, at)?.filter(|_| !is_decided) else { break };
@@ -86,6 +91,8 @@ fn sniff_texts(
             if kind == JsonType::String {
                 let new = || SpellingSniffer::new(told.date.as_deref(), told.decimal);
                 sniffers.entry(name).or_insert_with(new).see(row.string()?);
+            } else if matches!(kind, JsonType::Array | JsonType::Object) && rows < SNIFFED_ROWS_MIN {
+                nested.see(&mut row, &mut vec![name], 0)?;
             } else {
                 if kind == JsonType::Number && !with_numbers.contains(&name) {
                     with_numbers.insert(name);

@@ -119,6 +119,10 @@ impl ReadOptions {
         (self.csv.header, self.csv.skipped_lines)
     }
 
+    pub fn has_thousands(&self) -> bool {
+        self.csv.thousands.is_some()
+    }
+
     /// Whether the text columns that spell dates or numbers have their types.
     pub fn has_real_types(&self) -> bool {
         self.has_real_types

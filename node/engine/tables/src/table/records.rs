@@ -165,6 +165,7 @@ pub(super) async fn open(
         if let Some((snapshot, file)) = files.find(|(snapshot, _)| snapshot.key == fallback.file) {
             let mut sniffer = csv::spelling_sniffer(&file.dialect, &told.csv);
             sniffer.see_values_of(&fallback.earlier_type());
+            sniffer.count_earlier_values(u64::from(fallback.earlier_type() != DataType::Boolean));
             sniffer.see(&fallback.value);
             merge_evidence(&mut guesses.spelled, sniffer.finish(&fallback.column, &snapshot.name));
         }

@@ -25,6 +25,8 @@ const ROUNDS: u32 = 3;
 
 pub(super) const LOG: &str = "/_delta_log/";
 const LAST_CHECKPOINT: &str = "/_delta_log/_last_checkpoint";
+const UNDECIDED_MARK: &str = "/_shoal-undecided-";
+const VIEW_DEFINITION: &str = "/_shoal_view.json";
 
 /// The values of names.
 type Names = BTreeMap<String, Bytes>;
@@ -116,6 +118,8 @@ async fn capture_names(mesh: &impl Registers) -> Result<Names, Failure> {
             let stream = names.get(name).and_then(live_of).map(|_| Unit::Stream(name.clone()));
             let unit = stream.or_else(|| table_of(name, &tables).map(|table| Unit::Table(table.into())));
             has_vanished |= unit.is_none() && !names.contains_key(name);
+            // The step that decides the transaction of a new name may have come after its table was listed.
+            has_vanished |= name.contains(UNDECIDED_MARK) || name.ends_with(VIEW_DEFINITION);
             changed.extend(unit);
         }
         earlier.retain(|name, _| name.contains(LOG));

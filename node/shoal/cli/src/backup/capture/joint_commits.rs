@@ -28,6 +28,7 @@ struct CommitInfo {
     shoal_intent: Option<Intent>,
     shoal_decision: Option<Decision>,
     shoal_joint_versions: Vec<JointVersion>,
+    shoal_awaits_decision: bool,
 }
 
 #[derive(Deserialize)]
@@ -69,7 +70,7 @@ pub(super) async fn complete(mesh: &impl Registers, mut checked: Names, names: &
             }
             let info = read_commit_info(mesh, value).await?;
             let mut versions = info.shoal_decision.iter().flat_map(|it| &it.versions).chain(&info.shoal_joint_versions);
-            creates_tables |= versions.any(|it| it.version == 0);
+            creates_tables |= info.shoal_awaits_decision || versions.any(|it| it.version == 0);
             for IntentPlace { path, version } in prerequisites(mesh, names, (folder, version), info).await? {
                 let least = required.entry(follow(folder, &path)).or_default();
                 *least = version.max(*least);

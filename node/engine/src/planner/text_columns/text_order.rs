@@ -1,0 +1,137 @@
+//! Warns wherever a finished plan still takes dates or numbers of a text column for strings.
+//!
+//! The other passes know a list of operators. This one looks at what they have left, so an operator that they do not
+//! know causes a warning instead of a silently wrong order.
+
+use std::collections::BTreeSet;
+
+use arrow::datatypes::DataType;
+use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::logical_expr::expr::Sort;
+use datafusion::logical_expr::{BinaryExpr, Distinct, Expr, ExprSchemable, LogicalPlan, Operator};
+use shoal_arrow::walk::{Walk, WalkPlan};
+use shoal_tables::spelling::{SpelledColumn, is_reader};
+
+use super::SpelledOrigin;
+use super::equal_keys::SHOWN_TEXT;
+use super::origins::OriginScope;
+
+/// The functions that order their arguments, or the items of those.
+const ORDERING: [&str; 7] = ["min", "max", "greatest", "least", "array_sort", "array_min", "array_max"];
+
+pub(super) struct TextOrder<'a> {
+    pub spelled: &'a [SpelledOrigin],
+    pub scope: &'a OriginScope<'a>,
+    pub warnings: &'a mut BTreeSet<String>,
+}
+
+impl<'a> TextOrder<'a> {
+    pub(super) fn check(&mut self, node: &LogicalPlan) -> DfResult<()> {
+        match node {
+            LogicalPlan::Sort(sort) => self.sorts(&sort.expr),
+            LogicalPlan::Distinct(Distinct::On(distinct)) => {
+                self.sorts(distinct.sort_expr.as_deref().unwrap_or_default())
+            }
+            _ => {}
+        }
+        node.dyn_apply_expressions(|expr| {
+            expr.apply(|part| match part {
+                Expr::Alias(alias) if alias.name.starts_with(SHOWN_TEXT) => Ok(TreeNodeRecursion::Jump),
+                _ => {
+                    self.check_expr(part);
+                    Ok(TreeNodeRecursion::Continue)
+                }
+            })
+        })
+        .map(drop)
+    }
+
+    fn check_expr(&mut self, expr: &Expr) {
+        use Operator::{Gt, GtEq, Lt, LtEq};
+        match expr {
+            Expr::BinaryExpr(BinaryExpr { left, op: Lt | LtEq | Gt | GtEq, right }) => self.orders(&[left, right]),
+            Expr::Between(between) => self.orders(&[&between.expr, &between.low, &between.high]),
+            Expr::ScalarFunction(call) if is_reader(call.name()) => self.reads(expr),
+            Expr::ScalarFunction(call) => self.calls(call.name(), &call.args),
+            Expr::AggregateFunction(call) => {
+                self.calls(call.func.name(), &call.params.args);
+                self.sorts(&call.params.order_by);
+            }
+            Expr::WindowFunction(call) => {
+                self.calls(call.fun.name(), &call.params.args);
+                self.sorts(&call.params.order_by);
+            }
+            Expr::GroupingSet(sets) => sets.distinct_expr().into_iter().for_each(|key| self.groups(key)),
+            Expr::Cast(cast) if *cast.field.data_type() == DataType::Date32 => self.takes_day(&cast.expr),
+            Expr::TryCast(cast) if *cast.field.data_type() == DataType::Date32 => self.takes_day(&cast.expr),
+            _ => {}
+        }
+    }
+
+    fn sorts(&mut self, keys: &[Sort]) {
+        keys.iter().for_each(|key| self.orders(&[&key.expr]));
+    }
+
+    fn calls(&mut self, name: &str, args: &[Expr]) {
+        if ORDERING.contains(&name) {
+            self.orders(&args.iter().collect::<Vec<_>>());
+        }
+    }
+
+    /// `day > ''` only asks whether there is a value.
+    fn orders(&mut self, operands: &[&Expr]) {
+        let is_blank = |operand: &&Expr| operand.as_literal().and_then(|it| it.try_as_str()) == Some(Some(""));
+        let columns = operands.iter().flat_map(|operand| self.columns(operand));
+        let misordered: Vec<_> = columns.filter(|it| it.has_unknown_form() || !it.is_equal_as_text(it)).collect();
+        if !misordered.is_empty() && operands.iter().all(|it| self.has_strings(it)) && !operands.iter().any(is_blank) {
+            self.warnings.extend(misordered.into_iter().map(SpelledColumn::text_order_warning));
+        }
+    }
+
+    fn groups(&mut self, key: &Expr) {
+        if let Some(column) = self.columns(key).into_iter().find(|it| it.is_times())
+            && self.has_strings(key)
+        {
+            self.warnings.insert(format!(
+                "ROLLUP, CUBE and GROUPING SETS group the column {} by its text, so one time in two formats is two \
+                 groups; cast it to TIMESTAMPTZ first",
+                column.name
+            ));
+        }
+    }
+
+    fn reads(&mut self, call: &Expr) {
+        let columns = self.columns(call);
+        if let Some(column) = columns.iter().find(|one| columns.iter().any(|other| one.disagrees_with(other))) {
+            self.warnings.insert(format!(
+                "the column {} is combined with one in another format, and both are read in the same way; cast each \
+                 before they are combined",
+                column.name
+            ));
+        }
+    }
+
+    fn takes_day(&mut self, time: &Expr) {
+        if let Some(column) = self.columns(time).into_iter().find(|it| it.has_offsets())
+            && matches!(time.get_type(&self.scope.schema), Ok(DataType::Timestamp(..)))
+        {
+            self.warnings.insert(format!(
+                "the query computes with the column {0}, so its cast to DATE gives the day in the session's time zone, \
+                 not the written one; compute with CAST(\"{0}\" AS TIMESTAMPTZ) instead",
+                column.name
+            ));
+        }
+    }
+
+    fn columns(&self, operand: &Expr) -> Vec<&'a SpelledColumn> {
+        self.scope.origins(operand).into_iter().map(|at| &self.spelled[at].column).collect()
+    }
+
+    fn has_strings(&self, operand: &Expr) -> bool {
+        match operand.get_type(&self.scope.schema) {
+            Ok(DataType::List(item)) => item.data_type().is_string(),
+            of => of.is_ok_and(|of| of.is_string()),
+        }
+    }
+}

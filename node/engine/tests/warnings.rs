@@ -1,0 +1,97 @@
+//! A query whose documented result is probably not what its author meant gets a warning, and no other query does.
+
+use shoal_sql::Session;
+
+use super::mesh::Mesh;
+
+const CSV: &str = "id,day,sent,plus,clock,score,zip,name\n\
+                   1,01/20/2026,2026-01-05T23:30:00-05:00,+9.50,9:30:00,9,12345,ann\n\
+                   2,12/20/2025,2026-01-06T04:30:00Z,+100.00,23:00:00,#DIV/0!,01234,bo\n\
+                   3,12/21/2025,2026-01-07T04:30:00Z,-20.00,10:15:00,100,99999,cy\n";
+
+const JSON: &str = r#"{"invoice": {"day": "01/20/2026", "iso": "2026-01-20", "name": "b"}, "days": ["12/20/2025"]}"#;
+
+async fn check(cases: &[(&str, Option<&str>)]) {
+    let mesh = Mesh::new(1);
+    mesh.put("b/t.csv", CSV);
+    mesh.put("b/j.jsonl", JSON);
+    mesh.lines("CREATE TABLE s.copy AS FROM 'b/t.csv'").await;
+    for (sql, wanted) in cases {
+        for table in ["'b/t.csv'", "s.copy"] {
+            let sql = sql.replace("FROM T", &format!("FROM {table}"));
+            let answer = mesh.sql(&sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
+            match (answer.warning(), wanted) {
+                (Some(warning), Some(wanted)) => assert!(warning.contains(wanted), "{sql}: {warning}"),
+                (warning, wanted) => assert_eq!(warning, *wanted, "{sql}"),
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn values_that_are_ordered_as_text_get_a_warning() {
+    let as_text = Some("ordered as text");
+    check(&[
+        ("SELECT id FROM T ORDER BY plus", as_text),
+        ("SELECT max(score) FROM T", as_text),
+        ("SELECT id FROM T WHERE clock >= '12:00:00'", as_text),
+        ("SELECT id FROM T WHERE clock BETWEEN '08:00:00' AND '12:00:00'", as_text),
+        ("SELECT rank() OVER (ORDER BY clock), greatest(plus, '1') FROM T", as_text),
+        ("SELECT id FROM T ORDER BY trim(day)", as_text),
+        ("SELECT count(*) FROM (SELECT unnest(l) AS d FROM (SELECT list(day) AS l FROM T)) WHERE d >= '2026'", as_text),
+        ("SELECT array_sort(list(day)) FROM T", as_text),
+        ("SELECT 1 FROM 'b/j.jsonl' WHERE invoice.day >= '2026-01-01'", as_text),
+        ("SELECT 1 FROM 'b/j.jsonl' ORDER BY days[1]", as_text),
+        ("SELECT 1 FROM 'b/j.jsonl' ORDER BY invoice.name, invoice.iso", None),
+        ("SELECT * FROM T WHERE plus = '+9.50' AND clock > '' ORDER BY zip, name, day, sent", None),
+        ("SELECT id FROM T ORDER BY CAST(plus AS VARCHAR), try_cast(score AS DOUBLE), substr(day, 1, 2)", None),
+        ("SELECT day, sent, max(sent), count(*) FROM T GROUP BY day, sent", None),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn times_that_lose_their_meaning_get_a_warning() {
+    check(&[
+        ("SELECT count(*) FROM T GROUP BY ROLLUP (sent)", Some("two formats")),
+        ("SELECT count(*) FROM T GROUP BY ROLLUP (name)", None),
+        ("SELECT CAST(sent AS DATE), sent - (SELECT min(sent) FROM T) FROM T", Some("not the written one")),
+        ("SELECT CAST(sent AS DATE) FROM T", None),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn a_common_type_that_changes_values_gets_a_warning() {
+    let (as_text, rounded) = (Some("quoted number"), Some("become DECIMAL"));
+    check(&[
+        ("SELECT max(CASE WHEN id > 1 THEN id ELSE '0' END) FROM T", as_text),
+        ("SELECT if(id > 1, id, '0') FROM T", as_text),
+        ("SELECT ifnull(id, '0') FROM T", as_text),
+        ("SELECT id FROM T UNION ALL SELECT '0'", as_text),
+        ("SELECT CASE WHEN id > 1 THEN id ELSE 'none' END, coalesce(id, '0') FROM T", None),
+        ("SELECT id::DECIMAL(8, 2) FROM T UNION ALL SELECT 3e-20", rounded),
+        ("SELECT coalesce(id::DECIMAL(8, 2), id / 3e0) FROM T", rounded),
+        ("SELECT coalesce(id::DECIMAL(8, 2), 0.5) FROM T UNION ALL SELECT 1.25", None),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn read_committed_warns_of_the_commits_that_it_misses() {
+    let (mesh, mut session) = (Mesh::new(1), Session::default());
+    for sql in
+        ["CREATE TABLE s.t (id INT)", "BEGIN ISOLATION LEVEL READ COMMITTED", "INSERT INTO s.t VALUES (1)", "FROM s.t"]
+    {
+        assert_eq!(mesh.sql_in(&mut session, sql).await.unwrap().warning(), None, "{sql}");
+    }
+    mesh.lines("INSERT INTO s.t VALUES (2)").await;
+    for (sql, is_warned) in [
+        ("INSERT INTO s.t VALUES (3)", false),
+        ("INSERT INTO s.t SELECT 2 WHERE NOT EXISTS (FROM s.t WHERE id = 2)", true),
+        ("DELETE FROM s.t WHERE id = 2", true),
+        ("FROM s.t", true),
+    ] {
+        assert_eq!(mesh.sql_in(&mut session, sql).await.unwrap().warning().is_some(), is_warned, "{sql}");
+    }
+}
