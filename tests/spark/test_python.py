@@ -93,8 +93,8 @@ def test_a_function_runs_again_when_its_peer_is_killed(tmp_path: Path) -> None:
         assert total.result(PATIENCE_SECONDS)[0][0] == 599 * 600
 
 
-def test_a_series_of_numpy_bytes_is_not_cut_at_a_zero(spark):
-    def digests(batches):
+def test_a_series_of_numpy_bytes_is_not_cut_at_a_zero(spark: Any) -> None:
+    def digests(batches: Any) -> Any:
         import numpy
         import pandas
 
