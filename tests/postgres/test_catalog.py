@@ -157,6 +157,17 @@ def test_what_has_less_effect_than_in_postgres_gives_a_warning(db: Any) -> None:
         assert words in warning
 
 
+def test_a_query_that_misses_a_commit_gives_a_warning(db: Any, mesh: Server) -> None:
+    warnings: list[str] = []
+    db.execute("CREATE TABLE missed (a int)")
+    db.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+    with db.transaction():
+        db.execute("INSERT INTO missed VALUES (1)")
+        mesh.run("sql", "INSERT INTO public.missed VALUES (2)")
+        assert db.execute("SELECT count(*) FROM missed").fetchall() == [(1,)]
+    assert len(warnings) == 1 and "COMMIT first" in warnings[0]
+
+
 def test_sqlalchemy_reflects_the_same(compare: Compare) -> None:
     def ask(server: Server) -> object:
         engine = sqlalchemy.create_engine(server.url.replace("://", "+psycopg://"), poolclass=sqlalchemy.NullPool)

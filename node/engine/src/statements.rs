@@ -62,7 +62,7 @@ use shoal_types::{JobPlan, QuerySource, Result};
 use crate::catalog::Catalog;
 use crate::front_end::SqlQuery;
 use crate::kept_rows::{self, KeepStep};
-use crate::planner::{Planner, Sink};
+use crate::planner::{Planner, Sink, with_warnings};
 
 pub use catalog_change::{CatalogChange, catalog_folder, schema_drop_check};
 pub(crate) use delivery::{MissingTable, plan_delivery};
@@ -88,7 +88,8 @@ pub(crate) async fn plan_source(
     }
     let catalog = Catalog::new(planner, planning);
     if SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
-        return plan_statement(&catalog, &source, task_memory_bytes).await;
+        let job = plan_statement(&catalog, &source, task_memory_bytes).await?;
+        return with_warnings(job, catalog.take_warnings());
     }
     if source.front_end == CatalogChange::FRONT_END {
         return catalog_change::plan_catalog_change(&catalog, &source).await;

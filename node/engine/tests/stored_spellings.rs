@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use shoal_sql::Session;
 
 use super::mesh::Mesh;
 use super::seeds;
@@ -13,7 +14,7 @@ const MORE: &str = "id,day,kg\n5,01/20/2026,2.375\n6,11/30/2025,NA\n";
 const TYPED: &str = "id,day,kg\n1,2026-01-20,1250.125\n2,2025-12-01,2.375\n3,2026-01-20,0.5\n4,2026-02-03,1250\n";
 
 /// Each write with its twin's, which is empty if it changes no value.
-const WRITES: [(&str, &str); 15] = [
+const WRITES: [(&str, &str); 17] = [
     ("INSERT INTO T VALUES (7, DATE '2026-01-20', 2.375)", "INSERT INTO T VALUES (7, DATE '2026-01-20', 2.375)"),
     ("INSERT INTO T SELECT 8, DATE '2025-02-01', 1.5 + 0.625", "INSERT INTO T VALUES (8, DATE '2025-02-01', 2.125)"),
     ("INSERT INTO T FROM 'b/more.csv' WHERE day >= '2026-01-01'", "INSERT INTO T VALUES (5, DATE '2026-01-20', 2.375)"),
@@ -28,11 +29,15 @@ const WRITES: [(&str, &str); 15] = [
     ("UPDATE T SET day = CAST(day AS DATE) WHERE id < 3", ""),
     ("DELETE FROM T WHERE id = 1", "DELETE FROM T WHERE id = 1"),
     (MERGE, MERGE),
+    (CHOSEN, CHOSEN),
+    ("UPDATE T SET day = DATE '2026-03-02' WHERE id = 4", "UPDATE T SET day = DATE '2026-03-02' WHERE id = 4"),
     ("UPDATE T SET kg = NULL WHERE id = 3", "UPDATE T SET kg = NULL WHERE id = 3"),
 ];
 
 const MERGE: &str = "MERGE INTO T t USING (VALUES (2, 7.125), (10, 3.375)) v(id, kg) ON t.id = v.id \
                      WHEN MATCHED THEN UPDATE SET kg = v.kg WHEN NOT MATCHED THEN INSERT (id, kg) VALUES (v.id, v.kg)";
+
+const CHOSEN: &str = "UPDATE T SET kg = CASE WHEN id = 3 THEN 1.125 ELSE kg END";
 
 const QUERIES: [&str; 8] = [
     "SELECT id, CAST(kg AS DOUBLE), CAST(day AS DATE) FROM T ORDER BY 1, 2, 3",
@@ -110,6 +115,65 @@ async fn a_format_goes_with_its_last_row_and_a_mixed_column_is_refused() {
     assert!(error.to_string().contains("decimal points and decimal commas"), "{error}");
     mesh.lines(&format!("{CLEAN} WHERE id <> 2")).await;
     assert_eq!(mesh.lines(WEIGHTS).await, cleaned);
+}
+
+#[tokio::test]
+async fn a_column_is_mixed_until_its_last_row_is_cleaned() {
+    const CLEANED: &str = "replace(replace(kg, '.', ''), ',', '.')";
+    const WEIGHTS: &str = "SELECT CAST(kg AS DOUBLE) FROM s.spelled ORDER BY id";
+    let mesh = twins().await;
+    for sql in [
+        format!("kg = CASE WHEN id = 2 THEN {CLEANED} ELSE kg END"),
+        "kg = kg".to_owned(),
+        format!("kg = {CLEANED} WHERE id = 4"),
+        format!("kg = {CLEANED} WHERE id = 1"),
+    ] {
+        mesh.lines(&format!("UPDATE s.spelled SET {sql}")).await;
+        let error = mesh.sql(WEIGHTS).await.err().unwrap().to_string();
+        assert!(error.contains("s.spelled") && error.contains("decimal points and decimal commas"), "{sql}: {error}");
+    }
+    mesh.lines(&format!("UPDATE s.spelled SET kg = {CLEANED} WHERE id = 3")).await;
+    assert_eq!(mesh.lines(WEIGHTS).await, ["1250.125", "2.375", "0.5", "1250.0"]);
+}
+
+#[tokio::test]
+async fn a_later_load_brings_a_format_back() {
+    let load = ("INSERT INTO T FROM 'b/spelled.csv'", "INSERT INTO T FROM 'b/typed.csv'");
+    let same = |sql| (sql, sql);
+    check_writes(&[same("UPDATE T SET kg = NULL, day = NULL"), load]).await;
+    check_writes(&[same("UPDATE T SET kg = 5, day = CAST(day AS DATE)"), load]).await;
+    check_writes(&[same("TRUNCATE T"), same("INSERT INTO T VALUES (9, DATE '2026-01-01', 9)"), load]).await;
+
+    let mesh = twins().await;
+    for sql in ["UPDATE T SET kg = CAST(kg AS DOUBLE)", load.0] {
+        mesh.lines(&on("spelled", sql)).await;
+    }
+    let error = mesh.sql(&on("spelled", QUERIES[0])).await.err().unwrap();
+    assert!(error.to_string().contains("decimal points and decimal commas"), "{error}");
+}
+
+#[tokio::test]
+async fn a_given_string_is_read_in_the_format_of_its_column() {
+    let corrected = "UPDATE T SET day = '2026-03-02' WHERE id = 4";
+    check_writes(&[("UPDATE T SET day = '03/02/2026' WHERE id = 4", corrected)]).await;
+
+    let mesh = twins().await;
+    for (value, is_warned) in [("'2.375'", true), ("2.375", false), ("'2.375,5'", false), ("'2375'", false)] {
+        let answer = mesh.sql(&format!("INSERT INTO s.spelled (kg) VALUES ({value})")).await.unwrap();
+        assert_eq!(answer.warning().is_some(), is_warned, "{value}");
+    }
+}
+
+#[tokio::test]
+async fn a_change_of_format_conflicts_with_a_concurrent_insert() {
+    let (mesh, mut session) = (twins().await, Session::default());
+    for sql in ["BEGIN", "UPDATE s.spelled SET kg = CAST(kg AS DOUBLE)"] {
+        mesh.sql_in(&mut session, sql).await.unwrap();
+    }
+    mesh.lines("INSERT INTO s.spelled (id, kg) VALUES (9, '1,125')").await;
+    let error = mesh.sql_in(&mut session, "COMMIT").await.err().unwrap();
+    assert!(error.to_string().contains("conflict"), "{error}");
+    assert_eq!(mesh.lines("SELECT CAST(kg AS DOUBLE) FROM s.spelled WHERE id = 9").await, ["1.125"]);
 }
 
 #[tokio::test]

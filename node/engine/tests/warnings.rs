@@ -38,6 +38,7 @@ async fn values_that_are_ordered_as_text_get_a_warning() {
         ("SELECT id FROM T WHERE clock BETWEEN '08:00:00' AND '12:00:00'", as_text),
         ("SELECT rank() OVER (ORDER BY clock), greatest(plus, '1') FROM T", as_text),
         ("SELECT id FROM T ORDER BY trim(day)", as_text),
+        ("SELECT id FROM T ORDER BY replace(day, '/', '-')", as_text),
         ("SELECT count(*) FROM (SELECT unnest(l) AS d FROM (SELECT list(day) AS l FROM T)) WHERE d >= '2026'", as_text),
         ("SELECT array_sort(list(day)) FROM T", as_text),
         ("SELECT 1 FROM 'b/j.jsonl' WHERE invoice.day >= '2026-01-01'", as_text),
@@ -54,7 +55,12 @@ async fn values_that_are_ordered_as_text_get_a_warning() {
 async fn times_that_lose_their_meaning_get_a_warning() {
     check(&[
         ("SELECT count(*) FROM T GROUP BY ROLLUP (sent)", Some("two formats")),
+        ("SELECT count(*) FROM T GROUP BY ROLLUP (day)", Some("two formats")),
+        ("SELECT list(DISTINCT day) FROM T", Some("two formats")),
         ("SELECT count(*) FROM T GROUP BY ROLLUP (name)", None),
+        ("SELECT count(DISTINCT day), approx_distinct(day) FROM T", None),
+        ("SELECT try_cast(CASE WHEN id = 1 THEN substr(day, 2) ELSE day END AS DATE) FROM T", Some("computed ones")),
+        ("SELECT coalesce(day, 'none') FROM T WHERE day > '2026-01-01'", None),
         ("SELECT CAST(sent AS DATE), sent - (SELECT min(sent) FROM T) FROM T", Some("not the written one")),
         ("SELECT CAST(sent AS DATE) FROM T", None),
     ])

@@ -45,11 +45,11 @@ fn rewrite_call(mut expr: Expr) -> DfResult<Transformed<Expr>> {
     let params = &mut call.params;
     match &mut call.fun {
         WindowFunctionDefinition::AggregateUDF(function) => {
-            let needs_wrapper = !matches!(function.reverse_udf(), ReversedUDAF::NotSupported)
-                && (params.distinct || !REVERSIBLE.contains(&function.name()));
+            let is_reversible = !params.distinct && REVERSIBLE.contains(&function.name());
+            let needs_wrapper = !is_reversible && !matches!(function.reverse_udf(), ReversedUDAF::NotSupported);
             if let Some(filter) = params.filter.take().map(|it| *it).or(needs_wrapper.then(|| lit(true))) {
                 params.args.push(filter);
-                *function = FilteredAggregate::over(function.clone());
+                *function = FilteredAggregate::wrap(function.clone(), is_reversible);
             }
         }
         WindowFunctionDefinition::WindowUDF(function) => {

@@ -178,7 +178,7 @@ impl<'a> Catalog<'a> {
         Ok(())
     }
 
-    /// Adds a warning to the answer of a statement in a session.
+    /// Adds a warning to the answer of a statement.
     pub(crate) fn warn(&self, warning: String) {
         self.warnings.lock().unwrap_or_else(PoisonError::into_inner).insert(warning);
     }

@@ -81,7 +81,7 @@ pub(super) fn refuse_other_spellings(given: &Schema, mapping: &ColumnMapping, ta
     let spelled = spellings_of_file(given);
     for (field, at) in table.fields().iter().zip(&mapping.sources) {
         let new = at.and_then(|at| spelled.iter().find(|column| column.name == *given.field(at).name()));
-        if let Some((new, _)) = new.zip(stored_spelling(field)).filter(|(new, stored)| new.contradicts(stored)) {
+        if let Some((new, _)) = new.zip(stored_spelling(field)).filter(|(new, stored)| new.is_refused_by(stored)) {
             return Err(new.other_spelling());
         }
     }

@@ -78,8 +78,10 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     request.read_as_stored(&mut checked, &[]).await?;
     checked.derivation.comma_columns = comma_columns_of_change(change, &*snapshot.metadata.schema()?);
     let revised = Box::pin(request.spellings_after_change(table, change, &checked)).await?;
+    // Rows that arrive meanwhile have the earlier spelling.
+    let isolation = if revised.is_some() { Isolation::Replaces } else { Isolation::ReadsTable };
     let definition = revised.or_else(|| evolved.as_ref().map(|table| table.snapshot.metadata.clone()));
-    Box::pin(plan_checked(request, &ChangeShape::of(change), (table, definition), checked)).await
+    Box::pin(plan_checked(request, &ChangeShape::of(change), (table, definition, isolation), checked)).await
 }
 
 /// Plans a change in any language. `checked` is its query of changed rows, over no files. `definition` is set if the
@@ -87,7 +89,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
 pub(super) async fn plan_checked(
     request: &StatementRequest<'_>,
     change: &ChangeShape,
-    (table, definition): (&CatalogTable, Option<TableMetadata>),
+    (table, definition, isolation): (&CatalogTable, Option<TableMetadata>, Isolation),
     checked: PreparedQuery,
 ) -> Result<JobPlan> {
     let snapshot = &table.snapshot;
@@ -119,7 +121,7 @@ pub(super) async fn plan_checked(
         }
         None => FileChanges { searched: snapshot.files.clone(), ..FileChanges::default() },
     };
-    let mut transaction = request.begin(change.operation, Some(snapshot), Isolation::ReadsTable);
+    let mut transaction = request.begin(change.operation, Some(snapshot), isolation);
     transaction.metadata = definition;
     // A feed takes the rows of a removed file for deleted only in a version without change data.
     let records_changes =

@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use arrow::datatypes::{Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{DropEnd, Isolation, TableMetadata, storable_type};
-use shoal_sql::postgres::BARE_NUMERIC;
 use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart, SqlDialect, StoredKind};
 use shoal_tables::spelling::{mark_documents, store_spellings};
 use shoal_types::{Error, ErrorCode, JobPlan, Result};
@@ -95,23 +94,20 @@ pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &De
             if columns.is_document(at) {
                 mark_documents(&mut field);
             }
-            warn_of_differences(request, &field, columns.is_uuid(at));
+            if columns.is_uuid(at) {
+                warn_of_uuid(request, field.name());
+            }
             Ok(field)
         })
         .collect()
 }
 
 /// Tells a client of PostgreSQL that a column behaves otherwise than it would there.
-fn warn_of_differences(request: &StatementRequest<'_>, field: &Field, is_uuid: bool) {
-    let (catalog, name) = (request.catalog, field.name());
-    if catalog.with_session(|session| session.settings.dialect) != Some(SqlDialect::Postgres) {
-        return;
-    }
-    if is_uuid {
+fn warn_of_uuid(request: &StatementRequest<'_>, name: &str) {
+    let catalog = request.catalog;
+    if catalog.with_session(|session| session.settings.dialect) == Some(SqlDialect::Postgres) {
         catalog
             .warn(format!("the uuid column {name} is stored as text, so case matters; write its values in lowercase"));
-    } else if *field.data_type() == BARE_NUMERIC {
-        catalog.warn(format!("the numeric column {name} rounds to 10 places; for more, declare it as numeric(38, 18)"));
     }
 }
 

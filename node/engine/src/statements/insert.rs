@@ -54,8 +54,13 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
             .prepare_derived(&query, QueryDerivation { comma_columns, ..query.derivation.clone() }, None)
             .await?;
     }
-    let revised = Box::pin(request.spellings_after_insert(metadata, &query, &rows)).await?;
-    let isolation = if insert.overwrites { Isolation::ReadsTable } else { Isolation::BlindAppend };
+    let revised = Box::pin(request.spellings_after_insert((&table, metadata), &query, &rows)).await?;
+    let isolation = match revised {
+        // Rows that arrive meanwhile have the earlier spelling.
+        Some(_) => Isolation::Replaces,
+        None if insert.overwrites => Isolation::ReadsTable,
+        None => Isolation::BlindAppend,
+    };
     let mut transaction = request.begin("WRITE", Some(snapshot), isolation);
     transaction.metadata = revised.or_else(|| evolved.clone());
     transaction.parameters.insert("mode".into(), if insert.overwrites { "Overwrite" } else { "Append" }.into());

@@ -1,6 +1,6 @@
 //! The DELETE, UPDATE and MERGE of other front ends. They give the queries, and `change_rows` does the rest.
 
-use shoal_delta::Snapshot;
+use shoal_delta::{Isolation, Snapshot};
 use shoal_sql::QueryPart;
 use shoal_types::{Error, JobPlan, Result};
 
@@ -37,7 +37,7 @@ pub(super) async fn plan(
     let checked = Box::pin(prepare(request, parsed.as_ref(), QueryPart::ChangedRows(Vec::new()), &table)).await?;
     request.schema_of(&checked).await?;
     let definition = is_evolved.then(|| table.snapshot.metadata.clone());
-    Box::pin(change_rows::plan_checked(request, &shape, (&table, definition), checked)).await
+    Box::pin(change_rows::plan_checked(request, &shape, (&table, definition, Isolation::ReadsTable), checked)).await
 }
 
 /// Prepares a query over none of the table's files.

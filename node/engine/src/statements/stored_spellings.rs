@@ -42,39 +42,48 @@ impl InsertedRows<'_> {
 
 /// Returns the columns in which the numbers of an UPDATE or a MERGE must get decimal commas.
 pub(super) fn comma_columns_of_change(change: &RowChange, table: &Schema) -> Vec<CommaColumn> {
-    let columns =
-        revisable_columns(table, false).filter(|(_, it)| it.has_decimal_commas() && !change.updates_all_rows());
+    let keeps_commas = |it: &SpelledColumn| !change.updates_all_rows() || change.may_keep(&it.name);
+    let columns = revisable_columns(table, false).filter(|(_, it)| it.has_decimal_commas() && keeps_commas(it));
     let width = table.fields().len();
     columns.map(|(place, it)| CommaColumn { name: it.name, place, width, gets_numbers: false }).collect()
 }
 
 impl StatementRequest<'_> {
-    /// Returns the table's definition after an INSERT of `query`, if a spelling changes.
+    /// Returns the table's definition after an INSERT of `query`, if a spelling changes. `metadata` has the columns that
+    /// the statement adds.
     pub(super) async fn spellings_after_insert(
         &self,
-        table: &TableMetadata,
+        (table, metadata): (&CatalogTable, &TableMetadata),
         query: &PreparedQuery,
         rows: &InsertedRows<'_>,
     ) -> Result<Option<TableMetadata>> {
-        let (mut revised, spelled, width) = (None, spellings_of_file(rows.given), rows.given.fields().len());
-        for (at, stored) in revisable_columns(&*table.schema()?, rows.are_all).collect::<Vec<_>>() {
+        let (mut revised, spelled) = (None, spellings_of_file(rows.given));
+        let (width, table_width) = (rows.given.fields().len(), table.snapshot.metadata.schema()?.fields().len());
+        for (at, stored) in revisable_columns(&*metadata.schema()?, rows.are_all).collect::<Vec<_>>() {
             let Some(place) = rows.mapping.sources[at] else { continue };
             let field = rows.given.field(place);
             let known = spelled.iter().find(|it| it.name == *field.name());
+            let kept = || self.kept_values(query, table, ValueSample::Stored { place: at, width: table_width });
             let after = match known {
                 Some(known) if rows.are_all && known.is_evident() => Some(known.clone()),
+                _ if query.parsed.calls_programs() || stored.is_mixed() && !rows.are_all => continue,
+                Some(known) if !rows.are_all && stored.is_plain() && !known.is_plain() => {
+                    Some(stored.after_load(known, kept().await?.as_deref()))
+                }
                 // Other spellings were refused, and values of other types are written in one that the column reads.
                 _ if !rows.are_all && (known.is_some() || !field.data_type().is_string()) => continue,
-                _ if query.parsed.calls_programs() => continue,
                 _ => {
                     let written = self.sample(query, None, ValueSample::Inserted { place, width }).await?;
-                    if written.is_empty() {
-                        continue;
-                    }
-                    stored.after_write(&written, rows.are_all.then_some(&[]))
+                    let after = match rows.are_all {
+                        true => stored.after_write(&written, Some(&[])),
+                        false if stored.admits(&written) => Some(stored.clone()),
+                        false => stored.after_write(&written, kept().await?.as_deref()),
+                    };
+                    self.warn_of_doubtful_number(after.as_ref(), &written);
+                    after
                 }
             };
-            revise(&mut revised, table, (at, &stored), after)?;
+            self.revise(&mut revised, metadata, (at, &stored), after)?;
         }
         Ok(revised)
     }
@@ -88,22 +97,61 @@ impl StatementRequest<'_> {
     ) -> Result<Option<TableMetadata>> {
         let (mut revised, metadata) = (None, &table.snapshot.metadata);
         let (schema, is_whole) = (metadata.schema()?, change.updates_all_rows() || table.snapshot.files.is_empty());
-        let (width, all) = (schema.fields().len(), || Some((table, FileSelection::default())));
+        let width = schema.fields().len();
         let assigned = revisable_columns(&schema, is_whole).filter(|(_, it)| change.may_assign(&it.name));
         for (place, stored) in assigned.filter(|_| !checked.parsed.calls_programs()).collect::<Vec<_>>() {
-            let written = self.sample(checked, all(), ValueSample::Changed { place, width }).await?;
-            if written.is_empty() && !change.updates_all_rows() || !is_whole && stored.is_confirmed_by(&written) {
-                continue;
+            let target = Some((table, FileSelection::default()));
+            let mut written = self.sample(checked, target, ValueSample::Changed { place, width }).await?;
+            // A date that is given with day and month swapped corrects the old one.
+            if stored.is_dates() && !change.computes_from(&stored.name) {
+                written.iter_mut().for_each(|it| it.old = None);
             }
-            let mut kept = Vec::new();
-            if !is_whole {
-                let rows = self.sample(checked, all(), ValueSample::Kept { place, width }).await?;
-                kept.extend(rows.into_iter().map(|it| it.new));
-            }
-            let after = stored.after_write(&written, (kept.len() < ValueSample::ROWS_MAX).then_some(&kept[..]));
-            revise(&mut revised, metadata, (place, &stored), after)?;
+            let after = if !is_whole && (written.is_empty() || stored.is_confirmed_by(&written)) {
+                Some(stored.clone())
+            } else {
+                let kept = self.kept_values(checked, table, ValueSample::Kept { place, width }).await?;
+                stored.after_write(&written, kept.as_deref())
+            };
+            self.warn_of_doubtful_number(after.as_ref(), &written);
+            self.revise(&mut revised, metadata, (place, &stored), after)?;
         }
         Ok(revised)
+    }
+
+    /// Changes the definition only if queries would tell the difference, because that makes concurrent writes conflict.
+    fn revise(
+        &self,
+        revised: &mut Option<TableMetadata>,
+        table: &TableMetadata,
+        (at, before): (usize, &SpelledColumn),
+        after: Option<SpelledColumn>,
+    ) -> Result<()> {
+        if !after.as_ref().is_some_and(|after| after.is_read_like(before)) {
+            let text = after.and_then(|after| after.replacing(before, &self.name.shown).encode());
+            *revised = Some(revised.as_ref().unwrap_or(table).with_column_text(at, COLUMN_KEY, text)?);
+        }
+        Ok(())
+    }
+
+    fn warn_of_doubtful_number(&self, column: Option<&SpelledColumn>, written: &[WrittenText]) {
+        if let Some((column, text)) = column.and_then(|it| Some((it, it.doubtful_number(written)?))) {
+            self.catalog.warn(format!(
+                "the column {} has decimal commas, so the point in '{text}' separates thousands; for a fraction, write \
+                 a number instead of a string",
+                column.name
+            ));
+        }
+    }
+
+    /// Returns `None` if the values have too many forms.
+    async fn kept_values(
+        &self,
+        rows: &PreparedQuery,
+        table: &CatalogTable,
+        sample: ValueSample,
+    ) -> Result<Option<Vec<String>>> {
+        let values = Box::pin(self.sample(rows, Some((table, FileSelection::default())), sample)).await?;
+        Ok((values.len() < ValueSample::ROWS_MAX).then(|| values.into_iter().map(|it| it.new).collect()))
     }
 
     async fn sample(
@@ -129,25 +177,11 @@ impl StatementRequest<'_> {
 }
 
 /// Returns the columns whose spelling a write can change. The functions of a plain column take any text, so only a
-/// write that replaces all its values does.
+/// write that replaces all its values does, unless it had a spelling before.
 fn revisable_columns(table: &Schema, replaces_all: bool) -> impl Iterator<Item = (usize, SpelledColumn)> {
     let texts = table.fields().iter().enumerate().filter(|(_, field)| field.data_type().is_string());
     let spelled = texts.filter_map(|(at, field)| Some((at, stored_spelling(field)?)));
-    spelled.filter(move |(_, it)| !it.is_documents() && (replaces_all || !it.is_plain()))
-}
-
-/// Changes the definition only if queries would tell the difference, because that makes concurrent writes conflict.
-fn revise(
-    revised: &mut Option<TableMetadata>,
-    table: &TableMetadata,
-    (at, before): (usize, &SpelledColumn),
-    after: Option<SpelledColumn>,
-) -> Result<()> {
-    if !after.as_ref().is_some_and(|after| after.is_read_like(before)) {
-        let text = after.and_then(|after| after.encode());
-        *revised = Some(revised.as_ref().unwrap_or(table).with_column_text(at, COLUMN_KEY, text)?);
-    }
-    Ok(())
+    spelled.filter(move |(_, it)| !it.is_documents() && (replaces_all || !it.is_plain() || it.has_lost_spelling()))
 }
 
 fn texts(values: &ArrayRef) -> Result<Vec<Option<String>>> {

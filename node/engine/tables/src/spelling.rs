@@ -72,6 +72,9 @@ pub struct SpelledColumn {
     /// names of the members that lead to them. The other fields then describe ISO dates, which compare as text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unknown_form: Option<BTreeSet<String>>,
+    /// Whether a table's column had a local spelling before a write changed it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    was_local: bool,
     /// Whether a table or a Parquet file has recorded all this, so that no option of a reader changes it.
     #[serde(skip)]
     pub is_stored: bool,
@@ -251,6 +254,7 @@ impl SpelledColumn {
             has_words: false,
             has_offsets: false,
             unknown_form: None,
+            was_local: false,
             is_stored: false,
         }
     }
@@ -318,6 +322,11 @@ impl SpelledColumn {
             |column: &Self| depends_on_spelling(column.example.as_deref().unwrap_or_default(), column.is_dates());
         let differs = self.is_unambiguous() && self.spelling() != other.spelling();
         self.is_dates() == other.is_dates() && is_local(self) && other.spelling().is_some() && differs
+    }
+
+    /// Whether a write of its texts into a table's column is refused.
+    pub fn is_refused_by(&self, stored: &Self) -> bool {
+        self.contradicts(stored) && !stored.has_lost_spelling()
     }
 
     /// Whether the texts of both columns cannot be read by one spelling.

@@ -1,6 +1,7 @@
 //! Runs statements as jobs in the connection's session, until they end or are interrupted.
 
 use arrow::array::RecordBatch;
+use arrow::datatypes::Schema;
 use futures::future::OptionFuture;
 use shoal_sql::Session;
 use shoal_types::{Error, QuerySource};
@@ -21,6 +22,7 @@ impl Connection {
         let mut job = self.submit(sql, values).await?;
         let first = self.unless_interrupted(job.next()).await?.map_err(|error| PgError::from(error).located(sql))?;
         job.update(&mut self.session)?;
+        self.forward_warning(&*job.schema()?);
         Rows::of_job(job, first)
     }
 
@@ -42,10 +44,14 @@ impl Connection {
         outcome.map_err(|error| PgError::from(error).located(sql))?;
         job.update(&mut self.session)?;
         self.session.settings.of_client.remove(Session::RETURNED_ROWS);
-        if let Some(warning) = job.schema()?.metadata().get(Session::WARNING_KEY) {
+        self.forward_warning(&*job.schema()?);
+        Ok(answer)
+    }
+
+    fn forward_warning(&mut self, answer: &Schema) {
+        if let Some(warning) = answer.metadata().get(Session::WARNING_KEY) {
             self.wire.replies.warning(state::WARNING, warning);
         }
-        Ok(answer)
     }
 
     pub(super) fn source(&self, sql: &Sql, values: &Values) -> Result<QuerySource> {

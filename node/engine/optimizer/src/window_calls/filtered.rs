@@ -8,18 +8,25 @@ use arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::cast::as_boolean_array;
 use datafusion::common::{Result as DfResult, ScalarValue, internal_err};
 use datafusion::logical_expr::function::AccumulatorArgs;
-use datafusion::logical_expr::{Accumulator, AggregateUDF, AggregateUDFImpl, Signature};
+use datafusion::logical_expr::{Accumulator, AggregateUDF, AggregateUDFImpl, ReversedUDAF, Signature};
 
-/// Wraps an aggregate, and keeps its name. It is never reversed.
+/// Wraps an aggregate, and keeps its name.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub struct FilteredAggregate {
     pub plain: Arc<AggregateUDF>,
     signature: Signature,
+    is_reversible: bool,
 }
 
 impl FilteredAggregate {
     pub fn over(plain: Arc<AggregateUDF>) -> Arc<AggregateUDF> {
-        Arc::new(AggregateUDF::from(Self { signature: Signature::variadic_any(plain.signature().volatility), plain }))
+        Self::wrap(plain, false)
+    }
+
+    /// If `is_reversible`, the planner may reverse the window to save a sort.
+    pub(super) fn wrap(plain: Arc<AggregateUDF>, is_reversible: bool) -> Arc<AggregateUDF> {
+        let signature = Signature::variadic_any(plain.signature().volatility);
+        Arc::new(AggregateUDF::from(Self { plain, signature, is_reversible }))
     }
 
     pub fn of(function: &AggregateUDF) -> Option<&Self> {
@@ -50,6 +57,10 @@ impl AggregateUDFImpl for FilteredAggregate {
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
         Ok(Box::new(FilteredAccumulator(self.plain.create_sliding_accumulator(without_filter(args))?)))
+    }
+
+    fn reverse_expr(&self) -> ReversedUDAF {
+        if self.is_reversible { ReversedUDAF::Identical } else { ReversedUDAF::NotSupported }
     }
 
     fn default_value(&self, data_type: &DataType) -> DfResult<ScalarValue> {

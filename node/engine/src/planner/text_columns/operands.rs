@@ -58,6 +58,14 @@ impl<'a> Operands<'a> {
                 self.match_subquery(&comparison.expr, &comparison.subquery, is_ordered)
             }
             Expr::Case(case) => {
+                self.alternatives(
+                    case.when_then_expr
+                        .iter()
+                        .map(|(_, then)| then)
+                        .chain(&case.else_expr)
+                        .map(AsRef::as_ref)
+                        .collect(),
+                );
                 if let Some(operand) = &mut case.expr {
                     let whens = case.when_then_expr.iter_mut().map(|(when, _)| when.as_mut());
                     self.compare([operand.as_mut()].into_iter().chain(whens).collect(), false);
@@ -166,13 +174,15 @@ impl<'a> Operands<'a> {
             let is_value = |arg: &Expr| self.data_type(arg).is_temporal() || self.data_type(arg).is_numeric();
             if is_ordered || call.args.iter().any(is_value) {
                 self.compare(call.args.iter_mut().collect(), is_ordered);
+            } else if name != "nullif" {
+                self.alternatives(call.args.iter().collect());
             }
             return;
         }
         if let (RowAction::ASSIGN, [value, column, _]) = (name, &mut call.args[..]) {
             if let Some(stored) = self.column(column).filter(|_| self.data_type(value).is_string()) {
                 for at in self.scope.origins(value) {
-                    self.uses[at].is_misread |= self.spelled[at].column.contradicts(stored);
+                    self.uses[at].is_misread |= self.spelled[at].column.is_refused_by(stored);
                 }
             }
             return self.cast(value, &self.data_type(column), false);
@@ -198,6 +208,14 @@ impl<'a> Operands<'a> {
             let Some(column) = self.column(arg) else { continue };
             let wants_value = !parses && wanted.get(at).is_some_and(|field| column.spells(field.data_type()));
             if wants_value || takes_dates && column.is_dates() { self.value(arg) } else { self.text(arg) }
+        }
+    }
+
+    /// Handles the results of a CASE or of `coalesce`. Beside a word such as `'none'`, a column must stay text.
+    fn alternatives(&mut self, results: Vec<&Expr>) {
+        let Some(column) = results.iter().find_map(|result| self.column(result)) else { return };
+        if results.iter().filter_map(|result| constant(result)).any(|text| column.read_constant(text).is_none()) {
+            results.into_iter().for_each(|result| self.text(result));
         }
     }
 

@@ -24,7 +24,7 @@ const CHOOSERS: [&str; 4] = ["coalesce", "nvl", "ifnull", "nullif"];
 const PICKERS: [&str; 7] = ["first_value", "last_value", "nth_value", "any_value", "lag", "lead", "mode"];
 
 /// Functions after which a text still spells what it did.
-const TIDYING: [&str; 5] = ["btrim", "ltrim", "rtrim", "upper", "lower"];
+const TIDYING: [&str; 6] = ["btrim", "ltrim", "rtrim", "upper", "lower", "replace"];
 
 /// The columns that the expressions of a node can name.
 #[derive(Clone)]

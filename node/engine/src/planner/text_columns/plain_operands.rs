@@ -163,7 +163,8 @@ impl<'a> PlainOperands<'a> {
 
     fn aggregate(&mut self, name: &str, call: &mut AggregateFunctionParams) {
         self.extreme(name, &mut call.args);
-        call.args.iter_mut().filter(|_| call.distinct && name == "count").for_each(|key| self.identify(key));
+        let counts_values = call.distinct && name == "count" || name == "approx_distinct";
+        call.args.iter_mut().filter(|_| counts_values).for_each(|key| self.identify(key));
         // With DISTINCT, the order must be that of the arguments.
         for key in call.order_by.iter_mut().filter(|_| !call.distinct) {
             let is_present = key.expr.clone().is_not_null();

@@ -15,7 +15,7 @@ use shoal_tables::spelling::{SpelledColumn, is_reader};
 
 use super::SpelledOrigin;
 use super::equal_keys::SHOWN_TEXT;
-use super::origins::OriginScope;
+use super::origins::{OriginScope, is_chooser};
 
 /// The functions that order their arguments, or the items of those.
 const ORDERING: [&str; 7] = ["min", "max", "greatest", "least", "array_sort", "array_min", "array_max"];
@@ -56,13 +56,18 @@ impl<'a> TextOrder<'a> {
             Expr::ScalarFunction(call) => self.calls(call.name(), &call.args),
             Expr::AggregateFunction(call) => {
                 self.calls(call.func.name(), &call.params.args);
+                if call.params.distinct || call.func.name() == "mode" {
+                    call.params.args.iter().for_each(|key| self.groups(key, call.func.name()));
+                }
                 self.sorts(&call.params.order_by);
             }
             Expr::WindowFunction(call) => {
                 self.calls(call.fun.name(), &call.params.args);
                 self.sorts(&call.params.order_by);
             }
-            Expr::GroupingSet(sets) => sets.distinct_expr().into_iter().for_each(|key| self.groups(key)),
+            Expr::GroupingSet(sets) => {
+                sets.distinct_expr().into_iter().for_each(|key| self.groups(key, "ROLLUP, CUBE or GROUPING SETS"))
+            }
             Expr::Cast(cast) if *cast.field.data_type() == DataType::Date32 => self.takes_day(&cast.expr),
             Expr::TryCast(cast) if *cast.field.data_type() == DataType::Date32 => self.takes_day(&cast.expr),
             _ => {}
@@ -83,19 +88,20 @@ impl<'a> TextOrder<'a> {
     fn orders(&mut self, operands: &[&Expr]) {
         let is_blank = |operand: &&Expr| operand.as_literal().and_then(|it| it.try_as_str()) == Some(Some(""));
         let columns = operands.iter().flat_map(|operand| self.columns(operand));
-        let misordered: Vec<_> = columns.filter(|it| it.has_unknown_form() || !it.is_equal_as_text(it)).collect();
+        let misordered: Vec<_> = columns.filter(|it| !it.sorts_as_text()).collect();
         if !misordered.is_empty() && operands.iter().all(|it| self.has_strings(it)) && !operands.iter().any(is_blank) {
             self.warnings.extend(misordered.into_iter().map(SpelledColumn::text_order_warning));
         }
     }
 
-    fn groups(&mut self, key: &Expr) {
-        if let Some(column) = self.columns(key).into_iter().find(|it| it.is_times())
-            && self.has_strings(key)
+    fn groups(&mut self, key: &Expr, by: &str) {
+        let has_synonyms = |it: &&SpelledColumn| it.has_offsets() || it.is_dates() && !it.is_plain();
+        if let Some(column) = self.columns(key).into_iter().find(has_synonyms)
+            && key.get_type(&self.scope.schema).is_ok_and(|of| of.is_string())
         {
+            let to = if column.is_days() { "DATE" } else { "TIMESTAMPTZ" };
             self.warnings.insert(format!(
-                "ROLLUP, CUBE and GROUPING SETS group the column {} by its text, so one time in two formats is two \
-                 groups; cast it to TIMESTAMPTZ first",
+                "{by} compares the column {} by its text, so one time in two formats is two values; cast it to {to} first",
                 column.name
             ));
         }
@@ -107,6 +113,14 @@ impl<'a> TextOrder<'a> {
             self.warnings.insert(format!(
                 "the column {} is combined with one in another format, and both are read in the same way; cast each \
                  before they are combined",
+                column.name
+            ));
+        } else if let Some(column) = columns.iter().find(|it| !it.is_plain())
+            && matches!(call, Expr::ScalarFunction(call) if call.args.iter().any(has_computed_result))
+        {
+            self.warnings.insert(format!(
+                "all results of a CASE are read in the format of the column {}, also the computed ones; cast each result \
+                 instead of the CASE",
                 column.name
             ));
         }
@@ -134,4 +148,10 @@ impl<'a> TextOrder<'a> {
             of => of.is_ok_and(|of| of.is_string()),
         }
     }
+}
+
+fn has_computed_result(operand: &Expr) -> bool {
+    let Expr::Case(case) = operand else { return false };
+    let mut results = case.when_then_expr.iter().map(|(_, then)| then).chain(&case.else_expr);
+    results.any(|result| matches!(&**result, Expr::ScalarFunction(call) if !is_chooser(call.name())))
 }

@@ -34,7 +34,7 @@ impl SpelledColumn {
                 "decimal points and decimal commas"
             };
             let remedy = match self.is_stored {
-                true => "rewrite the column in one format, with an UPDATE",
+                true => "convert all its values to plain numbers or ISO dates, with an UPDATE",
                 false => "query files that differ apart",
             };
             let hint = format!("{remedy}; for the order of texts: {}", self.as_text());
@@ -72,7 +72,7 @@ impl SpelledColumn {
         Self { misfit: self.misfit.clone().filter(|_| self.has_words), ..self.clone() }.check()
     }
 
-    /// Says that its texts cannot go into a column that it [contradicts](Self::contradicts).
+    /// Says that its texts cannot go into a column that it [is refused by](Self::is_refused_by).
     pub fn other_spelling(&self) -> Error {
         let what = format!(
             "the texts of '{}' are spelled otherwise than those of the column that would store them",

@@ -65,6 +65,11 @@ impl SpelledColumn {
         self.unknown_form.is_some()
     }
 
+    /// Whether the order of its texts is that of its values, as with ISO dates and times in UTC.
+    pub fn sorts_as_text(&self) -> bool {
+        self.is_dates() && self.is_plain() && !self.has_offsets && !self.has_misfit() && !self.has_unknown_form()
+    }
+
     /// Whether the member of this name may hold the column's values, or lead to them.
     pub fn may_be_in_member(&self, name: &str) -> bool {
         self.unknown_form.as_ref().is_none_or(|members| members.is_empty() || members.contains(name))
@@ -73,7 +78,7 @@ impl SpelledColumn {
     /// Returns the evidence for the nested column that holds these values, unless their order as text is right.
     pub(crate) fn nested_in(self, members: &[String]) -> Option<Self> {
         let are_codes = self.is_numbers() && self.is_plain();
-        if are_codes || !self.has_unknown_form() && self.is_equal_as_text(&self) {
+        if are_codes || self.sorts_as_text() {
             return None;
         }
         let unknown = Self::unknown(self.example.or(self.plain_example), members.iter().cloned().collect());
@@ -90,7 +95,8 @@ fn quantity(text: &str) -> Option<bool> {
         && digits.matches('.').count() <= 1
         && digits.split(|sign: char| !sign.is_ascii_digit()).all(|run| run.len() <= DIGITS_MAX)
         && unit.chars().count() <= UNIT_CHARS_MAX
-        && !unit.contains(|sign: char| sign.is_ascii_digit());
+        && !unit.contains(|sign: char| sign.is_ascii_digit())
+        && unit.strip_prefix('-').is_none_or(str::is_empty);
     is_quantity.then(|| text.contains(['-', '−', '–']) || digits.contains(':') && !unit.is_empty())
 }
 
@@ -137,6 +143,7 @@ mod tests {
             (&["01234", "99999"], false),
             (&["10.0.0.1", "10.0.0.12"], false),
             (&["+4915112345678", "+15551234567"], false),
+            (&["12-A", "7-B", "100-C"], false),
             (&["555-1234", "55-12345"], false),
             (&["Report 2024", "ü2026", "Oslo", "7", "12"], false),
         ] {

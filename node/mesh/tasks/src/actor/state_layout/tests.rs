@@ -84,5 +84,5 @@ fn other_types_and_moved_fields_or_variants_are_refused_at_any_depth() {
 fn a_layout_does_not_grow_with_its_collections_and_keeps_its_hashes() {
     let layout = |count| layout_of(&Holder::<_>((0..count).map(|_| account()).collect::<Vec<_>>())).unwrap();
     assert_eq!((layout(1).len(), layout(1_000)), (6 * FACT_BYTES, layout(1)));
-    assert_eq!(xxhash_rust::xxh3::xxh3_64(&layout(1)), 0);
+    assert_eq!(xxhash_rust::xxh3::xxh3_64(&layout(1)), 8_628_865_853_375_380_138);
 }
