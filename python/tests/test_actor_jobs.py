@@ -131,8 +131,10 @@ def test_a_repeating_alarm_keeps_its_times_through_exceptions_and_a_wrong_schedu
     ]:
         with pytest.raises(shoal.Error, match=cause):
             result(runner.repeat(**wrong))
-    with pytest.raises(shoal.Error, match="either"):
+    with pytest.raises(shoal.Error, match="0 is no interval"):
         result(runner.repeat(0))
+    with pytest.raises(shoal.Error, match="either"):
+        result(runner.repeat(60, cron="@daily"))
     actor = listed(workers, name)
     assert (actor.schedule, f"{actor.alarm:%m-%d %H:%M}") == ("30 4 1 1 * Asia/Tokyo", "12-31 19:30")
 
