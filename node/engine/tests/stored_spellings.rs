@@ -144,12 +144,19 @@ async fn a_later_load_brings_a_format_back() {
     check_writes(&[same("UPDATE T SET kg = 5, day = CAST(day AS DATE)"), load]).await;
     check_writes(&[same("TRUNCATE T"), same("INSERT INTO T VALUES (9, DATE '2026-01-01', 9)"), load]).await;
 
-    let mesh = twins().await;
-    for sql in ["UPDATE T SET kg = CAST(kg AS DOUBLE)", load.0] {
-        mesh.lines(&on("spelled", sql)).await;
+    let merge = "MERGE INTO T t USING (SELECT id + 10 AS id, day, kg FROM 'b/spelled.csv') n ON t.id = n.id";
+    for write in [
+        load.0.to_owned(),
+        format!("{merge} WHEN NOT MATCHED THEN INSERT *"),
+        format!("{merge} WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *"),
+    ] {
+        let mesh = twins().await;
+        for sql in ["UPDATE T SET kg = CAST(kg AS DOUBLE)", &write] {
+            mesh.lines(&on("spelled", sql)).await;
+        }
+        let error = mesh.sql(&on("spelled", QUERIES[0])).await.err().unwrap_or_else(|| panic!("{write}"));
+        assert!(error.to_string().contains("decimal points and decimal commas"), "{write}: {error}");
     }
-    let error = mesh.sql(&on("spelled", QUERIES[0])).await.err().unwrap();
-    assert!(error.to_string().contains("decimal points and decimal commas"), "{error}");
 }
 
 #[tokio::test]

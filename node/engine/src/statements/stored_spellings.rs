@@ -109,7 +109,12 @@ impl StatementRequest<'_> {
             let after = if !is_whole && (written.is_empty() || stored.is_confirmed_by(&written)) {
                 Some(stored.clone())
             } else {
-                let kept = self.kept_values(checked, table, ValueSample::Kept { place, width }).await?;
+                // The query of a MERGE that only inserts leaves out the table's rows.
+                let sample = match change.removes_rows() {
+                    true => ValueSample::Kept { place, width },
+                    false => ValueSample::Stored { place, width },
+                };
+                let kept = self.kept_values(checked, table, sample).await?;
                 stored.after_write(&written, kept.as_deref())
             };
             self.warn_of_doubtful_number(after.as_ref(), &written);
