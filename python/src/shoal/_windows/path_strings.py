@@ -10,7 +10,6 @@ from contextlib import suppress
 from typing import Any
 
 from .._error import Error
-from .._own_modules import is_installed
 from . import ON_WINDOWS
 
 #: Limits on the search in one value: the objects in all, and the items of each collection.
@@ -45,6 +44,9 @@ def warn_of_path_strings(value: Any, what: str) -> None:
 
 def _is_programs_object(value: Any) -> bool:
     """The objects of libraries, such as loggers, hold paths that are not sent."""
+    # `import shoal` must work without cloudpickle.
+    from .._own_modules import is_installed
+
     kind = value if issubclass(type(value), type) else type(value)
     return kind.__name__ in ("Namespace", "SimpleNamespace") or not is_installed(kind.__module__)
 
