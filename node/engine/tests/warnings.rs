@@ -15,6 +15,7 @@ async fn check(cases: &[(&str, Option<&str>)]) {
     let mesh = Mesh::new(1);
     mesh.put("b/t.csv", CSV);
     mesh.put("b/j.jsonl", JSON);
+    mesh.put("b/kg.csv", "id;kg\n1;1.250,5\n2;1250,50\n");
     mesh.lines("CREATE TABLE s.copy AS FROM 'b/t.csv'").await;
     for (sql, wanted) in cases {
         for table in ["'b/t.csv'", "s.copy"] {
@@ -47,6 +48,28 @@ async fn values_that_are_ordered_as_text_get_a_warning() {
         ("SELECT * FROM T WHERE plus = '+9.50' AND clock > '' ORDER BY zip, name, day, sent", None),
         ("SELECT id FROM T ORDER BY CAST(plus AS VARCHAR), try_cast(score AS DOUBLE), substr(day, 1, 2)", None),
         ("SELECT day, sent, max(sent), count(*) FROM T GROUP BY day, sent", None),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn numbers_that_are_keys_as_text_get_a_warning() {
+    let as_text = Some("compared as text");
+    check(&[
+        ("SELECT count(*) FROM 'b/kg.csv' GROUP BY kg", as_text),
+        ("SELECT count(*) FROM 'b/kg.csv' GROUP BY ROLLUP (kg)", as_text),
+        ("SELECT DISTINCT kg FROM 'b/kg.csv'", as_text),
+        ("SELECT DISTINCT ON (kg) id FROM 'b/kg.csv'", as_text),
+        ("SELECT count(DISTINCT kg) FROM 'b/kg.csv'", as_text),
+        ("SELECT count(*) OVER (PARTITION BY kg) FROM 'b/kg.csv'", as_text),
+        ("SELECT 1 FROM 'b/kg.csv' a JOIN 'b/kg.csv' b USING (kg)", as_text),
+        ("SELECT 1 FROM 'b/kg.csv' a JOIN 'b/kg.csv' b ON a.kg = b.kg", as_text),
+        ("SELECT id FROM 'b/kg.csv' WHERE kg IN (SELECT kg FROM 'b/kg.csv')", as_text),
+        ("SELECT kg FROM 'b/kg.csv' EXCEPT SELECT '1.250,5'", as_text),
+        ("SELECT count(DISTINCT kg), sum(kg) FROM 'b/kg.csv'", None),
+        ("SELECT count(DISTINCT kg::DOUBLE), count(DISTINCT kg::VARCHAR) FROM 'b/kg.csv'", None),
+        ("SELECT kg FROM 'b/kg.csv' WHERE kg = '1250,50' OR kg > 1 ORDER BY kg", None),
+        ("SELECT count(*) FROM T GROUP BY zip, plus, score", None),
     ])
     .await;
 }

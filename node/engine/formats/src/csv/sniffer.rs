@@ -165,9 +165,13 @@ fn is_data(records: &RecordParser, spelling: &ValueFormats) -> bool {
             || holds(known, field, spelling)
             || is_spelled_like(known, field) && widen_to_hold(&DataType::Null, field, spelling) == DataType::Utf8View
     };
-    // A row may have the only fraction or the only missing value of its column.
+    // `01234` may be a postal code. After a name, as in `region,01,04`, it is more likely a month.
+    let has_digits = |field: &str| field.trim().parse().is_ok_and(f64::is_finite);
+    let is_code = |field: &str, known: &DataType| known.is_numeric() && has_digits(field) && has_digits(first[0]);
+    // A row may have the only fraction, code or missing value of its column.
     let may_fit = |(field, known): (&&str, &DataType)| {
-        fits((field, known)) || is_placeholder(field) || widen_to_hold(known, field, spelling) != DataType::Utf8View
+        let widens = widen_to_hold(known, field, spelling) != DataType::Utf8View;
+        fits((field, known)) || is_placeholder(field) || is_code(field, known) || widens
     };
     if records.width(1) != first.len() {
         return false;
@@ -374,6 +378,9 @@ mod tests {
             ("2026-01-15 08:00:00,ann\n2026-01-16,bo\n", false),
             ("7,ann,NA\n9,bo,8\n", false),
             ("7.5\n8\n6\n", false),
+            ("1,ann,01234\n2,bo,53111\n", false),
+            ("1,ann,1e3\n2,bo,5\n", false),
+            ("region,01,04,07,10\nNord,5,6,7,8\n", true),
             ("name,0.5,0.9\nann,1,2\n", true),
             ("name,age\nIvo,25\n", true),
             ("name,city\nIvo,Oslo\n", true),

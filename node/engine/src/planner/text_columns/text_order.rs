@@ -31,8 +31,14 @@ impl<'a> TextOrder<'a> {
         match node {
             LogicalPlan::Sort(sort) => self.sorts(&sort.expr),
             LogicalPlan::Distinct(Distinct::On(distinct)) => {
-                self.sorts(distinct.sort_expr.as_deref().unwrap_or_default())
+                self.sorts(distinct.sort_expr.as_deref().unwrap_or_default());
+                self.equates(&distinct.on_expr);
             }
+            LogicalPlan::Distinct(Distinct::All(input)) => {
+                self.equates(&input.schema().iter().map(Expr::from).collect::<Vec<_>>())
+            }
+            LogicalPlan::Aggregate(aggregate) => self.equates(&aggregate.group_expr),
+            LogicalPlan::Join(join) => self.equates(join.on.iter().flat_map(|(left, right)| [left, right])),
             _ => {}
         }
         node.dyn_apply_expressions(|expr| {
@@ -48,9 +54,15 @@ impl<'a> TextOrder<'a> {
     }
 
     fn check_expr(&mut self, expr: &Expr) {
-        use Operator::{Gt, GtEq, Lt, LtEq};
+        use Operator::{Eq, Gt, GtEq, IsDistinctFrom, IsNotDistinctFrom, Lt, LtEq, NotEq};
         match expr {
             Expr::BinaryExpr(BinaryExpr { left, op: Lt | LtEq | Gt | GtEq, right }) => self.orders(&[left, right]),
+            Expr::BinaryExpr(BinaryExpr { left, op: Eq | NotEq | IsDistinctFrom | IsNotDistinctFrom, right })
+                if left.as_literal().or(right.as_literal()).is_none() =>
+            {
+                self.equates([&**left, right])
+            }
+            Expr::InSubquery(within) => self.equates([&*within.expr]),
             Expr::Between(between) => self.orders(&[&between.expr, &between.low, &between.high]),
             Expr::ScalarFunction(call) if is_reader(call.name()) => self.reads(expr),
             Expr::ScalarFunction(call) => self.calls(call.name(), &call.args),
@@ -63,6 +75,7 @@ impl<'a> TextOrder<'a> {
             }
             Expr::WindowFunction(call) => {
                 self.calls(call.fun.name(), &call.params.args);
+                self.equates(&call.params.partition_by);
                 self.sorts(&call.params.order_by);
             }
             Expr::GroupingSet(sets) => {
@@ -94,7 +107,22 @@ impl<'a> TextOrder<'a> {
         }
     }
 
+    /// Numbers in a local format may be codes, such as the verses `3,1` and `3,10`, so they are not merged.
+    fn equates<'e>(&mut self, keys: impl IntoIterator<Item = &'e Expr>) {
+        for key in keys {
+            let is_local = |it: &&SpelledColumn| it.is_numbers() && !it.is_plain() && it.check().is_ok();
+            if let Some(column) = self.columns(key).into_iter().find(is_local).filter(|_| self.has_strings(key)) {
+                self.warnings.insert(format!(
+                    "the column {} is compared as text, so a number that is written in two ways counts as two values; \
+                     cast it to DOUBLE to compare numbers, or to VARCHAR to compare text",
+                    column.name
+                ));
+            }
+        }
+    }
+
     fn groups(&mut self, key: &Expr, by: &str) {
+        self.equates([key]);
         let has_synonyms = |it: &&SpelledColumn| it.has_offsets() || it.is_dates() && !it.is_plain();
         if let Some(column) = self.columns(key).into_iter().find(has_synonyms)
             && key.get_type(&self.scope.schema).is_ok_and(|of| of.is_string())
