@@ -41,8 +41,8 @@ pub struct NewKeyView {
 pub struct AdoptionView {
     /// The names of the materialized views, sinks and sources.
     pub streams: Vec<String>,
-    /// The names of the actors with an alarm, unsent messages or jobs.
-    #[serde(default)]
+    /// The names of the actors with an alarm, unsent messages or jobs. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actors: Vec<String>,
 }
 

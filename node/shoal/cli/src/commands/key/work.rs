@@ -63,6 +63,7 @@ struct OwnedWork {
     streams: Vec<String>,
     jobs: Vec<String>,
     /// Those with an alarm, unsent messages or jobs of the key.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     actors: Vec<String>,
 }
 
