@@ -59,8 +59,8 @@ system_records! {
     StreamMarker = "live/",
     /// The sources that share a replication slot.
     ReplicationSlot = "slots/",
-    ActorHead = "actors/",
     ActorCode = "actor-code/",
+    ActorHead = "actors/",
     /// Has the mesh wake an actor.
     ActorMarker = "actor-markers/",
     /// The replies to earlier callers of an actor.
