@@ -37,6 +37,8 @@ pub(crate) struct Links {
     /// Peers whose state the runtime has not heard of, each once.
     unannounced: VecDeque<PeerId>,
     epochs: u64,
+    /// Counts the calls of [`Links::learn`].
+    mentions: u64,
     stopped: bool,
 }
 
@@ -46,6 +48,8 @@ struct Peer {
     bulk: Vec<Arc<Link>>,
     /// The last that worked first.
     addresses: VecDeque<String>,
+    /// The value of [`Links::mentions`] when its addresses were last given.
+    mentioned: u64,
     control_dial: Dial,
     bulk_dial: Dial,
     /// Set while a control link is there: which of its comings this is.
@@ -127,11 +131,11 @@ impl Peer {
     }
 
     fn is_idle(&self) -> bool {
-        self.up.is_none()
-            && self.announced.is_none()
-            && self.addresses.is_empty()
-            && !self.control_dial.under_way
-            && !self.bulk_dial.under_way
+        self.is_unused() && self.addresses.is_empty()
+    }
+
+    fn is_unused(&self) -> bool {
+        self.up.is_none() && self.announced.is_none() && !self.control_dial.under_way && !self.bulk_dial.under_way
     }
 }
 
@@ -144,6 +148,7 @@ impl Links {
             claims: HashSet::new(),
             unannounced: VecDeque::new(),
             epochs: 0,
+            mentions: 0,
             stopped: false,
         }
     }
@@ -210,17 +215,18 @@ impl Links {
     }
 
     pub(crate) fn learn(&mut self, peer: PeerId, addresses: &[String]) {
-        let known_max = self.limits.peers.saturating_mul(KNOWN_PER_LINKED);
-        if peer == self.local || (!self.peers.contains_key(&peer) && self.peers.len() >= known_max) {
+        if peer == self.local {
             return;
         }
         let kept_max = self.limits.addresses_per_peer;
         let addresses: Vec<&String> =
             addresses.iter().filter(|text| address::is_host_port(text)).take(kept_max).collect();
-        if addresses.is_empty() && !self.peers.contains_key(&peer) {
+        if !self.peers.contains_key(&peer) && (addresses.is_empty() || !self.make_room()) {
             return;
         }
+        self.mentions += 1;
         let state = self.peers.entry(peer).or_default();
+        state.mentioned = self.mentions;
         for address in addresses {
             if !state.addresses.contains(address) {
                 // News may be why the last dial failed.
@@ -232,6 +238,16 @@ impl Links {
             // The first is the one that worked last; the next is the oldest.
             state.addresses.remove(1);
         }
+    }
+
+    /// Returns whether another peer fits. A full table first drops the unlinked peer that was mentioned longest ago.
+    fn make_room(&mut self) -> bool {
+        if self.peers.len() < self.limits.peers.saturating_mul(KNOWN_PER_LINKED) {
+            return true;
+        }
+        let unused = self.peers.iter().filter(|(_, state)| state.is_unused() && !state.control_dial.wanted);
+        let oldest = unused.min_by_key(|(_, state)| state.mentioned).map(|(peer, _)| *peer);
+        oldest.and_then(|peer| self.peers.remove(&peer)).is_some()
     }
 
     /// An address turned out to be somebody else's.

@@ -204,3 +204,17 @@ fn addresses_are_bounded_and_the_one_that_worked_stays_first() {
     assert_eq!(due[0].addresses[0], "10.0.0.9:7000");
     assert_eq!(due[0].addresses.last().unwrap(), "10.0.0.1:199");
 }
+
+#[test]
+fn a_full_table_drops_the_oldest_unlinked_peer_for_a_new_one() {
+    let mut bench = Bench::new(SMALL);
+    bench.links.limits.peers = 2;
+    let control = bench.link(LARGE, Role::Control, true, 1);
+    bench.links.register(&control).unwrap();
+    let departed = |n: u8| PeerId::from_bytes([100 + n; 32]);
+    for n in 0..50 {
+        bench.links.learn(departed(n), &[format!("10.0.1.{n}:7000")]);
+    }
+    let expected: HashSet<PeerId> = (43..50).map(departed).chain([LARGE]).collect();
+    assert_eq!(bench.links.peers.keys().copied().collect::<HashSet<_>>(), expected);
+}

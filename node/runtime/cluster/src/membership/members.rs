@@ -462,8 +462,10 @@ impl MembersState {
                     tracing::warn!(peer = %identity.peer.short(), "dead");
                     self.membership.ports.transport.forget(identity.peer);
                     self.link_down(identity.peer);
-                    // It may return at the same addresses.
-                    self.membership.ports.transport.learn(identity.peer, &identity.addresses);
+                    // A member may return at the same addresses. A guest that returns dials by itself.
+                    if self.met.get(&identity.peer).is_none_or(|met| !met.info.is_guest()) {
+                        self.membership.ports.transport.learn(identity.peer, &identity.addresses);
+                    }
                 }
             }
         }
