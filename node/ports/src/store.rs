@@ -130,6 +130,9 @@ pub trait Store: Send + Sync {
     /// Whether the disk takes new data. Reads its free space.
     fn disk(&self) -> DiskState;
 
+    /// Saves whatever makes the next start faster. The peer calls this when it stops, and may still use the store.
+    fn prepare_next_start(&self) {}
+
     /// Whether the disk is full or nearly so. The peer then collects garbage at once.
     fn is_filling(&self) -> bool {
         matches!(self.disk(), DiskState::Full { .. } | DiskState::FullForNames { .. })

@@ -3,6 +3,7 @@
 mod cache;
 mod index;
 mod leaves;
+mod lengths;
 mod path;
 mod probe;
 mod quarantine;
@@ -22,6 +23,7 @@ use crate::health::{Health, is_full};
 use cache::Cache;
 use index::{Entry, Index};
 use leaves::Leaves;
+use lengths::SavedLengths;
 use quarantine::Quarantine;
 
 /// The longest chunk, in bytes.
@@ -323,6 +325,7 @@ impl Chunks {
         // One that was deleted while it was read is not bad, only gone.
         let removed = self.index().remove(id);
         if let Some(removed) = removed {
+            SavedLengths::remove(&*self.disk);
             let mut wanted = lock(&self.wanted);
             if wanted.len() < WANTED_MAX {
                 wanted.insert(id, removed.copies);
@@ -397,6 +400,12 @@ impl Chunks {
 
     pub(crate) fn list(&self, after: Option<ChunkId>, limit: usize) -> Vec<ChunkId> {
         self.index().list(after, limit)
+    }
+
+    /// Saves the lengths of the chunks for the next start.
+    pub(crate) fn save_lengths(&self) -> io::Result<()> {
+        let lengths = self.index().lengths();
+        lengths.write(&*self.disk)
     }
 
     /// Number of chunks, and their bytes.

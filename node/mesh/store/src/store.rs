@@ -27,7 +27,7 @@ pub struct LocalStore {
 impl LocalStore {
     /// Opens the store on `disk`, making it when there is none.
     ///
-    /// Lists every chunk (one `open` per chunk: about a second per 100 000)
+    /// Lists every chunk, opens those that are new since the last clean stop,
     /// verifies the registers' checksums (it reads that file whole), and takes
     /// over what is in their logs.
     /// `Invalid` when the registers are of another format version or damaged:
@@ -164,6 +164,12 @@ impl Store for LocalStore {
 
     fn is_filling(&self) -> bool {
         self.health.is_filling(self.chunks.usage().1)
+    }
+
+    fn prepare_next_start(&self) {
+        if let Err(error) = self.chunks.save_lengths() {
+            tracing::info!(%error, "the lengths of the chunks were not saved, so the next start opens each new chunk");
+        }
     }
 
     // Callers of an earlier release use these names.

@@ -10,6 +10,7 @@ mod kill;
 mod logs;
 mod power;
 mod power_cut;
+mod restart;
 #[cfg(windows)]
 mod windows;
 

@@ -16,6 +16,9 @@ use crate::services::Services;
 /// How often the disk is checked, which is also the watchdog's tick. A check costs the file system a few calls.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
+/// How long a peer that stops waits for its store to prepare the next start.
+const PREPARATION_TIME_MAX: Duration = Duration::from_secs(5);
+
 impl Services {
     /// Checks the disk and drives its watchdog. A healthy peer sends no message for this.
     pub(crate) async fn watch_disk(self: Arc<Self>) {
@@ -58,6 +61,18 @@ impl Services {
         }
         self.disks.note_status(usage, state);
         Ok(())
+    }
+
+    /// Lets the store save what makes the next start faster. If that fails, the start is only slower.
+    pub(super) async fn prepare_next_start(&self) {
+        let store = self.ports.store.clone();
+        let prepared = self.on_disk(DiskCall::Status, move || {
+            store.prepare_next_start();
+            Ok(())
+        });
+        if let Err(error) = self.timeout("preparing the next start", PREPARATION_TIME_MAX, prepared).await {
+            tracing::info!(%error, "the store has not prepared the next start");
+        }
     }
 
     /// Tells all live peers. A lost report does no harm: that of a failure is repeated, and expires otherwise.

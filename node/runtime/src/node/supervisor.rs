@@ -187,6 +187,9 @@ impl Actor for Supervisor {
             child.stop(None);
         }
         state.services.ports.transport.close().await;
+        if matches!(state.reason, StopReason::Asked) {
+            state.services.prepare_next_start().await;
+        }
         state.stopped.send_replace(Some(state.reason.clone()));
         Ok(())
     }

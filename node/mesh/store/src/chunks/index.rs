@@ -5,6 +5,7 @@ use std::ops::Bound;
 use shoal_ports::Disk;
 use shoal_types::{ChunkId, ReplicationFactor};
 
+use super::lengths::SavedLengths;
 use super::{CHUNK_BYTES_MAX, is_of_the_copy, path};
 
 /// Which chunks are here, in memory: about 60 bytes each, 4 MB per TB of
@@ -28,9 +29,9 @@ impl Index {
     /// that was synced. Whoever asks from now on is told that it is here, so
     /// it has to be: at most 257 syncs, of which those cost nothing where there
     /// is nothing to sync.
-    /// `usual` is a guess: the mesh is not known yet.
+    /// `usual` is a guess: the mesh is not known yet. Only chunks whose length was not saved are opened.
     pub(super) fn scan(disk: &dyn Disk, usual: u32) -> io::Result<Self> {
-        let mut index = Self::default();
+        let (mut index, saved) = (Self::default(), SavedLengths::read(disk));
         disk.sync_dir(path::CHUNKS)?;
         for dir in disk.list(path::CHUNKS)? {
             if !path::is_shard(&dir) {
@@ -53,7 +54,8 @@ impl Index {
                         most
                     }
                 };
-                let bytes = match disk.open(&path::file(id, copies), false).and_then(|file| file.len()) {
+                let measure = || disk.open(&path::file(id, copies), false)?.len();
+                let bytes = match saved.get(id).map_or_else(measure, |bytes| Ok(bytes.into())) {
                     Ok(bytes) => bytes,
                     // One bad copy does not keep the others from being read; a read will set it aside.
                     Err(error) if is_of_the_copy(&error) => {
@@ -88,6 +90,11 @@ impl Index {
     pub(super) fn list(&self, after: Option<ChunkId>, limit: usize) -> Vec<ChunkId> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.chunks.range((from, Bound::Unbounded)).take(limit).map(|(id, _)| *id).collect()
+    }
+
+    /// A copy that could not be measured has the length 0, and is left out.
+    pub(super) fn lengths(&self) -> SavedLengths {
+        SavedLengths::of(self.chunks.iter().map(|(id, entry)| (*id, entry.bytes)).filter(|(_, bytes)| *bytes > 0))
     }
 
     pub(super) fn usage(&self) -> (u64, u64) {

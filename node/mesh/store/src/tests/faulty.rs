@@ -29,6 +29,7 @@ pub(super) struct Switches {
     /// What `free_bytes` says; 0 for the truth.
     pub(super) free_bytes: AtomicU64,
     pub(super) syncs: AtomicU64,
+    pub(super) chunks_opened: AtomicU64,
 }
 
 impl Faulty {
@@ -46,6 +47,7 @@ impl Disk for Faulty {
         if create && on(&self.switches.read_only) {
             return Err(ErrorKind::ReadOnlyFilesystem.into());
         }
+        self.switches.chunks_opened.fetch_add(path.starts_with("chunks/").into(), Ordering::Relaxed);
         let file = self.inner.open(path, create)?;
         Ok(Box::new(FaultyFile { file, switches: self.switches.clone() }))
     }
