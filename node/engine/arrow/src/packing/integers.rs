@@ -1,7 +1,9 @@
 //! Frame-of-reference encoding: the least value, and each value's distance from it in as few bytes as the largest needs.
 //!
 //! Three, five or six bytes are two *planes*: the low bytes of all values, then the high ones. Vector instructions
-//! convert only between widths that are powers of two.
+//! convert only between widths that are powers of two. Ascending values are stored as their gaps if that is shorter.
+
+mod gaps;
 
 use arrow::array::ArrowNativeTypeOp;
 use arrow::buffer::ScalarBuffer;
@@ -13,6 +15,9 @@ use crate::kernels::{collect_vectorized, vectorized};
 /// In place of a width: the values follow as they are.
 const UNPACKED: u8 = 0;
 
+/// In place of a width: the first value and the gaps follow.
+const GAPS: u8 = 7;
+
 pub(super) fn pack<T: ArrowNativeTypeOp + Ord>(values: &[T], out: &mut Vec<u8>) {
     let first = values.first().copied().unwrap_or_default();
     let (least, most) = vectorized(
@@ -20,7 +25,16 @@ pub(super) fn pack<T: ArrowNativeTypeOp + Ord>(values: &[T], out: &mut Vec<u8>) 
         || values.iter().fold((first, first), |(least, most), value| (least.min(*value), most.max(*value))),
     );
     // A range that overflows is negative, and no `usize`.
-    match most.sub_wrapping(least).to_usize().map(|range| (usize::BITS - range.leading_zeros()).div_ceil(8)) {
+    let width = most.sub_wrapping(least).to_usize().map(|range| (usize::BITS - range.leading_zeros()).div_ceil(8));
+    if let Some(width @ 2..=6) = width
+        && (first, values.last()) == (least, Some(&most))
+        && let Some(gaps) = gaps::Gaps::of(values, width)
+    {
+        out.push(GAPS);
+        out.extend_from_slice(first.to_byte_slice());
+        return gaps.pack(out);
+    }
+    match width {
         Some(0 | 1) => pack_as::<T, 1, 0>(values, least, out),
         Some(2) => pack_as::<T, 2, 0>(values, least, out),
         Some(3) => pack_as::<T, 2, 1>(values, least, out),
@@ -43,6 +57,7 @@ pub(super) fn unpack<T: ArrowNativeTypeOp>(packed: &mut PackedBytes, rows: usize
         4 => unpack_as::<T, 4, 0>(packed, rows),
         5 => unpack_as::<T, 4, 1>(packed, rows),
         6 => unpack_as::<T, 4, 2>(packed, rows),
+        GAPS => gaps::unpack(packed, rows),
         _ => Err(invalid("integers of an unknown width")),
     }
 }

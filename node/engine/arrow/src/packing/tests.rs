@@ -1,6 +1,6 @@
 use arrow::array::{
-    Decimal128Array, Float64Array, Int64Array, IntervalMonthDayNanoArray, ListArray, NullArray, StringArray,
-    StringViewArray,
+    Decimal128Array, Float64Array, Int32Array, Int64Array, IntervalMonthDayNanoArray, ListArray, NullArray,
+    StringArray, StringViewArray,
 };
 use arrow::compute::cast;
 use arrow::datatypes::{Int64Type, IntervalMonthDayNano, Schema, TimeUnit};
@@ -58,6 +58,30 @@ proptest! {
     }
 
     #[test]
+    fn ascending_integers_come_back_whatever_their_gaps(
+        gaps in prop::collection::vec(any::<u32>(), 0..80),
+        bits in 1..20u32,
+        base in prop::sample::select(vec![0, -70_000, i64::from(i32::MAX) - 9_000, i64::MIN, i64::MAX - 9_000]),
+        swapped in prop::option::of(0..80usize),
+    ) {
+        let add = |value: &mut i64, gap: &u32| {
+            *value = value.wrapping_add(i64::from(gap >> (32 - bits)));
+            Some(*value)
+        };
+        let mut values: Vec<i64> = gaps.iter().scan(base, add).collect();
+        if let Some(at) = swapped.filter(|at| at + 1 < values.len()) {
+            values.swap(at, at + 1);
+        }
+        let columns: [(&str, ArrayRef); 3] = [
+            ("narrow", Arc::new(Int32Array::from_iter_values(values.iter().map(|value| *value as i32)))),
+            ("wide", Arc::new(Decimal128Array::from_iter_values(values.iter().map(|value| i128::from(*value))))),
+            ("plain", Arc::new(Int64Array::from(values))),
+        ];
+        let batch = RecordBatch::try_from_iter(columns).unwrap();
+        prop_assert_eq!(unpack(packed(&batch).into(), batch.schema_ref()).unwrap(), batch);
+    }
+
+    #[test]
     fn damaged_bytes_give_an_error_or_valid_rows(at in any::<prop::sample::Index>(), byte in any::<u8>()) {
         let rows: Vec<_> = (0..9).map(|n| (n << 60, "€".repeat(n as usize), n % 3 == 0)).collect();
         let batch = batch_of(&rows, 5, 20).project(&[0, 2, 4, 5, 6, 7, 10, 13, 19, 27]).unwrap();
@@ -95,5 +119,14 @@ fn lists_of_numbers_are_packed_and_other_lists_are_arrow_ipc() {
         let batch = RecordBatch::try_from_iter([("list", lists)]).unwrap();
         assert_eq!(unpack(packed(&batch).into(), batch.schema_ref()).unwrap(), batch);
         assert_eq!((is_quick_to_pack(batch.schema_ref()), packed(&batch).len() < 4_000), (is_quick, is_quick));
+    }
+}
+
+#[test]
+fn ascending_integers_take_the_bits_of_their_gaps() {
+    for (gap, bytes) in [(255, 1_000), (256, 1_500), (4_095, 1_500), (4_096, 2_000), (65_536, 4_000)] {
+        let numbers: ArrayRef = Arc::new(Int64Array::from_iter_values((0..1_000).map(|n| n * gap)));
+        let batch = RecordBatch::try_from_iter([("number", numbers)]).unwrap();
+        assert!((bytes..bytes + 20).contains(&packed(&batch).len()), "{gap}");
     }
 }

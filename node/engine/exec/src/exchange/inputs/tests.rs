@@ -154,7 +154,7 @@ async fn a_packed_output_is_small_and_gives_the_same_batches_from_memory_a_disk_
         let mut writer = BucketWriter::new(schema(), 1, Arc::clone(outputs), Arc::clone(spill_dir)).for_exchange();
         (0..4).for_each(|piece| writer.push(0, rows.slice(piece * 2_500, 2_500)).unwrap());
         let (output, _, bytes) = writer.finish().unwrap();
-        assert_eq!((bytes, output.memory.bytes() / 1_000), (vec![80_000], memory_bytes.min(20)));
+        assert_eq!((bytes, output.memory.bytes() / 1_000), (vec![80_000], memory_bytes.min(10)));
         [&**outputs, &holders.outputs][partition as usize].put(pin.output, output);
         let read: Vec<_> = inputs.in_order(&[pin], OutputSelection::bucket(0), &schema()).try_collect().await.unwrap();
         assert_eq!(read, [rows.slice(0, 8_192), rows.slice(8_192, 1_808)]);
