@@ -248,7 +248,7 @@ impl Drop for Engine {
 }
 
 /// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
-const PLANS: u32 = 28;
+const PLANS: u32 = 29;
 
 struct AbortOnDrop<T>(JoinHandle<T>);
 

@@ -24,6 +24,7 @@ mod database_table;
 pub(crate) mod delta_table;
 mod description;
 mod distributable;
+mod eager_aggregation;
 mod equivalences;
 mod evaluator;
 mod fallback;
@@ -31,6 +32,7 @@ mod fragment;
 mod group_top;
 mod iceberg_table;
 mod infer_missing_columns;
+mod key_sample;
 mod logical_plan;
 mod long_chains;
 mod optional_table;
@@ -40,6 +42,7 @@ pub(crate) mod partition_counts;
 mod physical_rules;
 mod pipe;
 mod plan_cache;
+mod plan_shapes;
 mod prepared_query;
 pub(crate) mod program;
 mod program_chain;
@@ -61,6 +64,7 @@ mod state;
 pub(crate) mod stored_options;
 pub(crate) mod stream_request;
 pub(crate) mod text_columns;
+mod top_groups;
 mod top_k_threshold;
 mod uncommitted_files;
 mod view_snapshot;
@@ -220,7 +224,7 @@ impl Planner {
         set_broadcast_by_estimate(state.config_mut(), !is_refuted);
         partition_counts::bound_tasks(state.config_mut(), &logical).map_err(planning_error)?;
         let refutable = identity.filter(|_| !is_refuted && !has_pipes);
-        let context = PlanningContext {
+        let mut context = PlanningContext {
             planner: self,
             state,
             store,
@@ -235,7 +239,9 @@ impl Planner {
             !has_pipes && !is_refuted && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
         let is_unordered = is_sorted_only_for_windows(&logical).map_err(planning_error)?;
         let logical = Box::pin(top_k_threshold::with_threshold(&context, logical)).await?;
-        let plan = context.physical_plan(logical).await?;
+        let logical = Box::pin(top_groups::with_bounded_groups(&mut context, logical)).await?;
+        let plan = context.physical_plan(logical.clone()).await?;
+        let plan = Box::pin(eager_aggregation::with_eager_aggregation(&context, &logical, plan)).await?;
         let plan = Box::pin(range_sort::with_ranged_windows(&context, plan, task_memory_bytes)).await?;
         let plan = Box::pin(program::divide_rows(&context, plan, sink)).await?;
         if matches!(sink, Sink::Answer)

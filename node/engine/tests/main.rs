@@ -8,6 +8,7 @@ mod csv;
 mod delta_scans;
 mod dependencies;
 mod dictionaries;
+mod fewer_bytes;
 mod formats;
 mod front_end;
 mod internals;

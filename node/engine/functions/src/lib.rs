@@ -6,7 +6,7 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split`, `text_tools` |
-//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `normalize`, `number_*`, `only_value`, `opaque`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
+//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `normalize`, `number_*`, `only_value`, `opaque`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
 //! | random values | [`volatile`] |
@@ -35,6 +35,7 @@ mod format;
 mod in_zone;
 mod intervals;
 mod kernel;
+mod key_hash;
 mod length;
 mod min_max;
 mod normalize;
@@ -76,6 +77,7 @@ pub use expressions::{compared_operands, count_nodes, without_alias};
 pub use flat_key::{flat_key, has_flat_key};
 pub use in_zone::{add_in_zone, depends_on_zone, in_zone};
 pub use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
+pub use key_hash::key_hash;
 pub use min_max::{max, min};
 pub use normalize::{comparable_values, normalize, normalize_nan};
 pub use only_value::{only_value, several_rows_error};

@@ -21,6 +21,7 @@
 //! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
 //! | `samples` | plans `TABLESAMPLE`; see [`expand_samples`] |
+//! | `shared_rows` | computes rows once for several readers; see [`SharedRows`] |
 //! | `sort_unions` | sorts a union whose order DataFusion cannot derive; see [`SortUnions`] |
 //! | `time_windows` | plans `TUMBLE`, `HOP` and `SESSION`; see [`expand_time_windows`] |
 //! | `window_calls` | makes window calls encodable; see [`with_explicit_window_calls`] |
@@ -42,6 +43,7 @@ mod lambda_variables;
 mod long_conditions;
 mod push_filters;
 mod samples;
+mod shared_rows;
 mod sort_unions;
 mod time_windows;
 mod window_calls;
@@ -60,10 +62,11 @@ pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;
 pub use push_filters::PushFilters;
 pub use samples::{expand_samples, hash_sampled_rows};
+pub use shared_rows::SharedRows;
 pub use shoal_functions::{
     FrameAggregator, STORED_QUOTIENT_SCALE, UTC, add_in_zone, aggregate_function, as_interval, clamped_nanoseconds,
-    comparable_values, compared_operands, depends_on_zone, exact_digits, is_quotient, is_wide_decimal, later_by,
-    limit_all_sizes, max, min, nearest_double, nearest_doubles, normalize, register, register_exact_division,
+    comparable_values, compared_operands, depends_on_zone, exact_digits, is_quotient, is_wide_decimal, key_hash,
+    later_by, limit_all_sizes, max, min, nearest_double, nearest_doubles, normalize, register, register_exact_division,
     several_rows_error, shortest_decimals, volatile, wide_product, wide_quotient, window_start, without_alias,
 };
 pub use sort_unions::SortUnions;

@@ -15,7 +15,7 @@
 use std::sync::Arc;
 
 use arrow::array::AsArray;
-use arrow::datatypes::Int64Type;
+use arrow::datatypes::{Int64Type, Schema};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result as DfResult, Statistics};
 use datafusion::functions_aggregate::count::count_udaf;
@@ -59,6 +59,9 @@ const COUNTED_PARTITIONS_MIN: u64 = 16;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
+/// Tells whether the left side of a join is the one to broadcast.
+type SideChoice = fn(&HashJoinExec) -> bool;
+
 /// A shuffled join that may be a broadcast join instead. The sides are without their repartitions.
 struct BroadcastCandidate {
     join: Plan,
@@ -70,12 +73,42 @@ struct BroadcastCandidate {
 /// Turns shuffled joins with a small side into broadcast joins.
 pub(super) async fn broadcast_small_sides(context: &PlanningContext<'_>, plan: Plan) -> Result<Plan, Fallback> {
     let (mut candidates, mut chosen) = (Vec::new(), Vec::new());
-    find_candidates(&plan, true, &mut candidates);
+    find_candidates(&plan, true, has_fewer_bytes_left, &mut candidates);
     for candidate in candidates {
         if candidate.is_small(context).await? {
             chosen.push(candidate);
         }
     }
+    Ok(broadcast_all(plan, &chosen).map_err(planning_error)?)
+}
+
+/// Broadcasts the aggregated side of a plan's one join, unless an operator above needs the join's partitions.
+pub(super) fn broadcast_grouped_side(plan: Plan) -> DfResult<Plan> {
+    let is_left_grouped = |join: &HashJoinExec| join.left().exists(|it| Ok(it.is::<AggregateExec>())).unwrap_or(false);
+    let mut candidates = Vec::new();
+    find_candidates(&plan, true, is_left_grouped, &mut candidates);
+    broadcast_all(plan, &candidates)
+}
+
+/// Returns how many rows of a schema may be broadcast.
+pub(super) fn broadcast_rows_max(context: &PlanningContext<'_>, schema: &Schema) -> usize {
+    table_bytes_max(context) / (ENTRY_BYTES + row_width(schema))
+}
+
+/// Returns the assumed bytes of a row.
+pub(super) fn row_width(schema: &Schema) -> usize {
+    schema.fields().iter().map(|field| field.data_type().primitive_width().unwrap_or(VALUE_BYTES)).sum()
+}
+
+fn table_bytes_max(context: &PlanningContext<'_>) -> usize {
+    TABLE_BYTES_MAX.min(context.task_memory_bytes / TABLE_SHARE) as usize
+}
+
+fn has_fewer_bytes_left(join: &HashJoinExec) -> bool {
+    scanned_bytes(join.left()) <= scanned_bytes(join.right())
+}
+
+fn broadcast_all(plan: Plan, chosen: &[BroadcastCandidate]) -> DfResult<Plan> {
     if chosen.is_empty() {
         return Ok(plan);
     }
@@ -83,31 +116,31 @@ pub(super) async fn broadcast_small_sides(context: &PlanningContext<'_>, plan: P
         Some(chosen) => chosen.broadcast().map(Transformed::yes),
         None => Ok(Transformed::no(node)),
     });
-    Ok(plan.data().map_err(planning_error)?)
+    plan.data()
 }
 
 /// Collects the candidates below a node. `is_free` says that nothing above relies on how its rows are partitioned.
-fn find_candidates(node: &Plan, is_free: bool, candidates: &mut Vec<BroadcastCandidate>) {
+fn find_candidates(node: &Plan, is_free: bool, prefers_left: SideChoice, candidates: &mut Vec<BroadcastCandidate>) {
     if is_free {
-        candidates.extend(BroadcastCandidate::of(node));
+        candidates.extend(BroadcastCandidate::of(node, prefers_left));
     }
     let ends_stage =
         node.is::<RepartitionExec>() || node.is::<CoalescePartitionsExec>() || node.is::<SortPreservingMergeExec>();
     for (at, child) in node.children().into_iter().enumerate() {
         let is_passed_on = node.is::<UnionExec>() || takes_any_division(node.as_ref(), at);
-        find_candidates(child, ends_stage || (is_free && is_passed_on), candidates);
+        find_candidates(child, ends_stage || (is_free && is_passed_on), prefers_left, candidates);
     }
 }
 
 impl BroadcastCandidate {
-    fn of(node: &Plan) -> Option<Self> {
+    fn of(node: &Plan, prefers_left: SideChoice) -> Option<Self> {
         let join = node.downcast_ref::<HashJoinExec>()?;
         if *join.partition_mode() != PartitionMode::Partitioned || join.null_aware || node.output_ordering().is_some() {
             return None;
         }
         let (left, right) = (join.left(), join.right());
-        let is_small_left = may_broadcast(*join.join_type())
-            && (scanned_bytes(left) <= scanned_bytes(right) || !may_broadcast(join.join_type().swap()));
+        let is_small_left =
+            may_broadcast(*join.join_type()) && (prefers_left(join) || !may_broadcast(join.join_type().swap()));
         let (small, large) = if is_small_left { (left, right) } else { (right, left) };
         let (small, large) = (shuffled_rows(small).unwrap_or(small), shuffled_rows(large)?);
         let is_possible = (is_small_left || may_broadcast(join.join_type().swap()))
@@ -122,10 +155,7 @@ impl BroadcastCandidate {
     }
 
     async fn is_small(&self, context: &PlanningContext<'_>) -> Result<bool, Fallback> {
-        let bytes_max = TABLE_BYTES_MAX.min(context.task_memory_bytes / TABLE_SHARE) as usize;
-        let schema = self.small.schema();
-        let widths = schema.fields().iter().map(|field| field.data_type().primitive_width().unwrap_or(VALUE_BYTES));
-        let rows_max = bytes_max / (ENTRY_BYTES + widths.sum::<usize>());
+        let (bytes_max, rows_max) = (table_bytes_max(context), broadcast_rows_max(context, &self.small.schema()));
         if let Some(table) = scanned_table(&self.small).and_then(statistics)
             && let Some(&rows) = table.num_rows.get_value()
             && rows <= rows_max
@@ -177,7 +207,7 @@ fn scanned_table(side: &Plan) -> Option<&Plan> {
     }
 }
 
-fn scanned_bytes(plan: &Plan) -> u64 {
+pub(super) fn scanned_bytes(plan: &Plan) -> u64 {
     let own: u64 = file_ranges(plan.as_ref()).iter().flatten().map(|range| range.end - range.start).sum();
     own + plan.children().into_iter().map(scanned_bytes).sum::<u64>()
 }

@@ -62,6 +62,7 @@ impl SessionPool {
         };
         read_from(state.runtime_env(), Arc::clone(&resources.store))?;
         state.config_mut().options_mut().execution.target_partitions = partitions;
+        state.config_mut().options_mut().optimizer.join_reordering = true;
         set_broadcast_by_estimate(state.config_mut(), true);
         *state.execution_props_mut() = ExecutionProps::new().with_query_execution_start_time(now);
         Ok(PooledSession { state, home })

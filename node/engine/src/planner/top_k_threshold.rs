@@ -17,21 +17,17 @@
 use std::sync::Arc;
 
 use arrow::datatypes::DataType;
-use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result as DfResult, ScalarValue};
-use datafusion::datasource::source_as_provider;
-use datafusion::logical_expr::{Expr, ExprSchemable, FetchType, LogicalPlan, LogicalPlanBuilder, SkipType, Sort, lit};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Sort, lit};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::walk::Walk;
 use shoal_tables::table::MeshTable;
 
 use super::context::PlanningContext;
 use super::fallback::Fallback;
+use super::plan_shapes::{scanned_table, table_column, top_k};
 use super::scalar_subqueries::evaluate_value;
-
-/// With more rows than this, most batches would have one.
-const ROWS_MAX: usize = 1_000;
 
 /// A table must fill this many partitions of a scan to be worth a second job.
 const PARTITIONS_MIN: u64 = 2;
@@ -46,7 +42,8 @@ const VALUE_BYTES: usize = 64;
 pub(super) async fn with_threshold(context: &PlanningContext<'_>, plan: LogicalPlan) -> Result<LogicalPlan, Fallback> {
     let Some((sort, rows)) = top_k(&plan, None) else { return Ok(plan) };
     let bytes_min = context.planner.config.scan_bytes_target.saturating_mul(PARTITIONS_MIN);
-    if parquet_bytes(&sort.input).is_none_or(|bytes| bytes < bytes_min) {
+    let table_bytes = scanned_table(&sort.input).and_then(|it| it.downcast_ref::<MeshTable>()?.near_parquet_bytes());
+    if table_bytes.is_none_or(|bytes| bytes < bytes_min) {
         return Ok(plan);
     }
     // What is wrong with the query is reported when it is planned as it stands.
@@ -77,59 +74,6 @@ async fn cutoffs(context: &PlanningContext<'_>, sort: &Sort) -> Vec<ScalarValue>
         Some(table) => table.cutoffs(column, key.asc, &context.planner.footers).await,
         None => Vec::new(),
     }
-}
-
-/// Follows a column to the table that has it, unless it is computed.
-fn table_column(plan: &LogicalPlan, column: usize) -> Option<(Arc<dyn TableProvider>, usize)> {
-    match plan {
-        LogicalPlan::Projection(projection) => {
-            let expr = projection.expr.get(column)?.clone().unalias();
-            table_column(&projection.input, projection.input.schema().maybe_index_of_column(expr.try_as_col()?)?)
-        }
-        LogicalPlan::Filter(filter) => table_column(&filter.input, column),
-        LogicalPlan::SubqueryAlias(alias) => table_column(&alias.input, column),
-        LogicalPlan::TableScan(scan) => {
-            let column = scan.projection.as_ref().map_or(Some(column), |columns| columns.get(column).copied())?;
-            Some((source_as_provider(&scan.source).ok()?, column))
-        }
-        _ => None,
-    }
-}
-
-/// Returns the sort below a plan's limit and projections, and the number of rows that the limit takes from it.
-fn top_k(plan: &LogicalPlan, rows: Option<usize>) -> Option<(&Sort, usize)> {
-    match plan {
-        LogicalPlan::Projection(projection) => top_k(&projection.input, rows),
-        LogicalPlan::Limit(limit) => match (limit.get_skip_type().ok()?, limit.get_fetch_type().ok()?) {
-            (SkipType::Literal(skip), FetchType::Literal(Some(fetch))) => top_k(&limit.input, skip.checked_add(fetch)),
-            _ => None,
-        },
-        LogicalPlan::Sort(sort) => Some((sort, sort.fetch.or(rows).filter(|rows| (1..=ROWS_MAX).contains(rows))?)),
-        _ => None,
-    }
-}
-
-/// Returns the size of the table, if the plan only filters and projects one, and gives the same rows each time.
-fn parquet_bytes(plan: &LogicalPlan) -> Option<u64> {
-    if !plan.expressions().iter().all(is_repeatable) {
-        return None;
-    }
-    match plan {
-        LogicalPlan::Projection(projection) => parquet_bytes(&projection.input),
-        LogicalPlan::Filter(filter) => parquet_bytes(&filter.input),
-        LogicalPlan::SubqueryAlias(alias) => parquet_bytes(&alias.input),
-        LogicalPlan::TableScan(scan) if scan.fetch.is_none() => {
-            source_as_provider(&scan.source).ok()?.downcast_ref::<MeshTable>()?.near_parquet_bytes()
-        }
-        _ => None,
-    }
-}
-
-fn is_repeatable(expr: &Expr) -> bool {
-    let is_subquery = |expr: &Expr| {
-        Ok(matches!(expr, Expr::ScalarSubquery(_) | Expr::InSubquery(_) | Expr::Exists(_) | Expr::SetComparison(_)))
-    };
-    !expr.is_volatile() && matches!(expr.exists(is_subquery), Ok(false))
 }
 
 /// Plans the query for the first sort key of row number `rows`, if the key is a column that compares as it sorts.

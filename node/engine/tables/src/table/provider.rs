@@ -70,6 +70,24 @@ impl MeshTable {
         (is_near && is_parquet).then(|| self.table.splits.iter().map(Split::bytes).sum())
     }
 
+    /// Returns the number of rows, if the table is Parquet or Delta and none of its files is remote.
+    pub fn near_columnar_rows(&self) -> Option<usize> {
+        let is_near = !self.table.snapshots.iter().any(|snapshot| snapshot.is_remote());
+        let is_columnar = matches!(self.table.scan_format, ScanFormat::Parquet { .. } | ScanFormat::Delta(_));
+        self.table.statistics.num_rows.get_value().copied().filter(|_| is_near && is_columnar)
+    }
+
+    /// Returns the stored bytes per row of some columns, by the footer of the largest file.
+    pub async fn stored_bytes_per_row(&self, columns: &[usize], footers: &Arc<FileMetadataCache>) -> Option<f64> {
+        let largest = self.table.snapshots.iter().max_by_key(|snapshot| snapshot.bytes)?;
+        let metadata = footer(largest, &self.store, footers).await.ok()?;
+        let is_wanted = |name: &String| columns.iter().any(|column| self.table.schema.field(*column).name() == name);
+        let chunks = metadata.row_groups().iter().flat_map(|group| group.columns());
+        let wanted = chunks.filter(|chunk| chunk.column_path().parts().first().is_some_and(is_wanted));
+        let bytes: f64 = wanted.map(|chunk| chunk.compressed_size() as f64).sum();
+        Some(bytes / metadata.file_metadata().num_rows().max(1) as f64)
+    }
+
     /// Returns values of a Parquet column that cut off ever more of its first row groups, if it is nearly sorted.
     pub async fn cutoffs(
         &self,

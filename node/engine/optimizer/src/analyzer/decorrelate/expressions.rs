@@ -28,8 +28,9 @@ use super::domain::FlatSubquery;
 use super::nodes::{aggregate, as_exprs, columns, extend, named, outer_references, project};
 use super::one_row::first_rows;
 use super::outer::OuterPlan;
-use super::repeatable::{SharedRows, is_volatile};
+use super::repeatable::is_volatile;
 use super::unsupported;
+use crate::SharedRows;
 
 /// A test whether any row of a subquery compares with a value. `IN`, `ANY` and `ALL` are such tests, or their opposite.
 struct AnyRow {

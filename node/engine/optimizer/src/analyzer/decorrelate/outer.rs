@@ -7,7 +7,8 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 
 use super::domain::{Domain, FlatSubquery};
 use super::nodes::{UniqueNames, columns, outer_references};
-use super::repeatable::{SharedRows, is_repeatable};
+use super::repeatable::is_repeatable;
+use crate::SharedRows;
 
 pub(super) struct OuterPlan<'a> {
     pub names: &'a UniqueNames,

@@ -1,16 +1,11 @@
-//! Tells whether a plan may run twice, and shares the rows of one that may not.
+//! Tells whether a plan may run twice. The rows of one that may not must be shared.
 //!
 //! The optimizer treats two copies of a plan differently, so their rows may come in different orders. `LIMIT`, the
 //! order of ties and sums of floats then differ, as `random()` always does.
 
-use std::sync::Arc;
-
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DFSchema, Result as DfResult};
-use datafusion::logical_expr::{
-    Distinct, Expr, ExprSchemable, LogicalPlan, MaterializedCte, MaterializedCteId, MaterializedCtePlan,
-    MaterializedCteScan, WindowFrameUnits,
-};
+use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, WindowFrameUnits};
 use shoal_arrow::walk::{Walk, WalkPlan};
 
 /// A larger plan is not copied. Else each of a chain of subqueries would double the plan.
@@ -78,30 +73,5 @@ fn ignores_order(call: &Expr, input: &DFSchema) -> bool {
         "count" | "min" | "max" | "bool_and" | "bool_or" => !counts_rows,
         "sum" | "avg" => !counts_rows && arguments.iter().all(is_exact),
         _ => false,
-    }
-}
-
-/// Rows that are computed once and read several times.
-pub(super) struct SharedRows {
-    id: MaterializedCteId,
-    rows: Arc<LogicalPlan>,
-}
-
-impl SharedRows {
-    const NAME: &str = "shared";
-
-    pub(super) fn new(rows: LogicalPlan) -> Self {
-        Self { id: MaterializedCteId::next(), rows: Arc::new(rows) }
-    }
-
-    pub(super) fn scan(&self) -> LogicalPlan {
-        let scan = MaterializedCteScan::new(self.id, Self::NAME, Arc::clone(self.rows.schema()));
-        LogicalPlan::MaterializedCte(MaterializedCtePlan::Scan(scan))
-    }
-
-    /// Computes the rows for a plan that scans them.
-    pub(super) fn around(self, reader: LogicalPlan) -> DfResult<LogicalPlan> {
-        let cte = MaterializedCte::try_new(self.id, Self::NAME, self.rows, Arc::new(reader))?;
-        Ok(LogicalPlan::MaterializedCte(MaterializedCtePlan::Cte(cte)))
     }
 }
