@@ -118,6 +118,8 @@ fn a_dead_member_of_three_is_given_up_by_a_command_that_status_does_not_offer_at
     assert_eq!(mesh.peers[0].ok(&["settings", "--repair-delay", "16h"]), "repair delay  16 h\n");
     assert_eq!(mesh.peers[2].ok(&["settings", "--site-repair-rate", "400KiB"]), "site repair rate  400.0 KiB/s\n");
     assert_eq!(mesh.peers[1].json(&["settings", "--json"])["site_repair_bytes_per_second"], 400 << 10);
+    assert_eq!(mesh.peers[2].ok(&["settings", "--peer-repair-rate", "80MiB"]), "peer repair rate  80.0 MiB/s\n");
+    assert_eq!(mesh.peers[1].json(&["settings", "--json"])["peer_repair_bytes_per_second"], 80 << 20);
     assert_eq!(mesh.peers[1].json(&["settings", "--json"])["repair_delay_s"], 16 * 3_600);
     assert!(mesh.peers[0].fails(1, &["leave", "--lost", "peer-3"]).contains("is not dead"));
     assert_eq!(mesh.peers[2].terminate(), Some(0));

@@ -9,6 +9,7 @@ use crate::{Error, MeshId, PlacementRule, Result};
 
 const REPAIR_DELAY: &str = "repair_delay_s";
 const SITE_REPAIR_RATE: &str = "site_repair_bytes_per_second";
+const PEER_REPAIR_RATE: &str = "peer_repair_bytes_per_second";
 const AUTO_VACUUM: &str = "auto_vacuum";
 const BALANCED_PLACEMENT: &str = "balanced_placement";
 
@@ -28,6 +29,9 @@ impl MeshSettings {
 
     /// The lowest limit on repair between sites, in bytes per second. A lower number has probably lost its unit.
     pub const SITE_REPAIR_RATE_MIN: u64 = 1 << 10;
+
+    /// The lowest rate of a peer's repair beside clients. At less, senders would time out while they wait for their turn.
+    pub const PEER_REPAIR_RATE_MIN: u64 = 4 << 20;
 
     /// The settings of a mesh that has changed none.
     pub fn initial(mesh: MeshId) -> Self {
@@ -65,13 +69,35 @@ impl MeshSettings {
     ///
     /// # Errors
     /// [`Error::Invalid`] below [`MeshSettings::SITE_REPAIR_RATE_MIN`].
-    pub fn with_site_repair_rate(mut self, bytes_per_second: u64) -> Result<Self> {
+    pub fn with_site_repair_rate(self, bytes_per_second: u64) -> Result<Self> {
         if (1..Self::SITE_REPAIR_RATE_MIN).contains(&bytes_per_second) {
             let what = format!("a repair rate of {bytes_per_second} bytes per second is too low");
             return Err(Error::invalid(what, "it is 1 KiB at least; 0 lifts the limit"));
         }
-        self.values.insert(SITE_REPAIR_RATE.into(), bytes_per_second);
-        Ok(Self { generation: self.generation.saturating_add(1), ..self })
+        Ok(self.with_value(SITE_REPAIR_RATE, bytes_per_second))
+    }
+
+    /// The bytes per second that a peer's repair may send, and receive, while clients use that peer. By default, repair
+    /// adapts to their load.
+    pub fn peer_repair_rate(&self) -> Option<u64> {
+        self.values.get(PEER_REPAIR_RATE).copied().filter(|rate| *rate > 0)
+    }
+
+    /// The next version, with that rate of repair beside clients; 0 restores the default.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] below [`MeshSettings::PEER_REPAIR_RATE_MIN`].
+    pub fn with_peer_repair_rate(self, bytes_per_second: u64) -> Result<Self> {
+        if (1..Self::PEER_REPAIR_RATE_MIN).contains(&bytes_per_second) {
+            let what = format!("a repair rate of {bytes_per_second} bytes per second is too low");
+            return Err(Error::invalid(what, "it is 4 MiB at least; 0 adapts it to the load"));
+        }
+        Ok(self.with_value(PEER_REPAIR_RATE, bytes_per_second))
+    }
+
+    fn with_value(mut self, name: &str, value: u64) -> Self {
+        self.values.insert(name.into(), value);
+        Self { generation: self.generation.saturating_add(1), ..self }
     }
 
     /// Whether writers delete the expired files of each table in the mesh that does not say otherwise. Off by default.

@@ -24,6 +24,11 @@ impl Client {
         self.change_setting(SettingsRequest { site_repair_bytes_per_second: Some(rate), ..Default::default() }).await
     }
 
+    /// Lets each peer's repair move so many bytes per second while clients use that peer; 0 adapts it to their load.
+    pub async fn set_peer_repair_rate(&self, rate: u64) -> Result<SettingsView> {
+        self.change_setting(SettingsRequest { peer_repair_bytes_per_second: Some(rate), ..Default::default() }).await
+    }
+
     /// Has writers delete the expired files of all tables, or no longer.
     pub async fn set_auto_vacuum(&self, is_on: bool) -> Result<SettingsView> {
         self.change_setting(SettingsRequest { auto_vacuum: Some(is_on), ..Default::default() }).await

@@ -15,6 +15,8 @@ pub(crate) struct SettingsRequest {
     pub(crate) site_repair_bytes_per_second: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) auto_vacuum: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) peer_repair_bytes_per_second: Option<u64>,
 }
 
 /// `GET /v1/settings`.
@@ -36,10 +38,12 @@ pub(crate) async fn change(
         Error::invalid(format!("the body is no change of settings: {why}"), hint)
     };
     let request: SettingsRequest = serde_json::from_slice(&body).map_err(|error| invalid(error.to_string()))?;
-    let settings = match (request.repair_delay_s, request.site_repair_bytes_per_second, request.auto_vacuum) {
-        (Some(seconds), None, None) => peer.set_repair_delay(seconds).await?,
-        (None, Some(rate), None) => peer.set_site_repair_rate(rate).await?,
-        (None, None, Some(is_on)) => peer.set_auto_vacuum(is_on).await?,
+    let rates = (request.site_repair_bytes_per_second, request.peer_repair_bytes_per_second);
+    let settings = match (request.repair_delay_s, rates, request.auto_vacuum) {
+        (Some(seconds), (None, None), None) => peer.set_repair_delay(seconds).await?,
+        (None, (Some(rate), None), None) => peer.set_site_repair_rate(rate).await?,
+        (None, (None, Some(rate)), None) => peer.set_peer_repair_rate(rate).await?,
+        (None, (None, None), Some(is_on)) => peer.set_auto_vacuum(is_on).await?,
         _ => return Err(invalid("it must have exactly one setting".into()).into()),
     };
     Ok(Json(settings.into()))

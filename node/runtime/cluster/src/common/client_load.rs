@@ -15,6 +15,18 @@ struct LoadState {
     under_way: usize,
     /// When the last request ended.
     ended: Option<Duration>,
+    /// The total time with a request under way, until `counted_until`.
+    occupied: Duration,
+    counted_until: Duration,
+}
+
+impl LoadState {
+    fn count_until(&mut self, now: Duration) {
+        if self.under_way > 0 {
+            self.occupied += now.saturating_sub(self.counted_until);
+        }
+        self.counted_until = self.counted_until.max(now);
+    }
 }
 
 impl ClientLoad {
@@ -28,12 +40,22 @@ impl ClientLoad {
         state.under_way > 0 || state.ended.is_some_and(|ended| now.saturating_sub(ended) < Self::LINGER)
     }
 
-    fn begin(&self) {
-        lock(&self.0).under_way += 1;
+    /// Returns the total time so far in which some client has waited.
+    pub fn occupied_time(&self, now: Duration) -> Duration {
+        let state = &mut *lock(&self.0);
+        state.count_until(now);
+        state.occupied
+    }
+
+    fn begin(&self, now: Duration) {
+        let state = &mut *lock(&self.0);
+        state.count_until(now);
+        state.under_way += 1;
     }
 
     fn end(&self, now: Duration) {
         let state = &mut *lock(&self.0);
+        state.count_until(now);
         state.under_way -= 1;
         state.ended = Some(now);
     }
@@ -45,7 +67,7 @@ pub struct ClientRequest(Arc<Node>);
 impl ClientRequest {
     /// Counts as a request until it is dropped.
     pub fn begin(node: &Arc<Node>) -> Self {
-        node.client_load.begin();
+        node.client_load.begin(node.ports.clock.now());
         Self(node.clone())
     }
 }
@@ -65,12 +87,14 @@ mod tests {
         let foreground = ClientLoad::default();
         let at = Duration::from_millis;
         assert!(!foreground.is_busy(at(0)));
-        foreground.begin();
-        foreground.begin();
+        foreground.begin(at(0));
+        foreground.begin(at(0));
         foreground.end(at(10));
         assert!(foreground.is_busy(at(60_000)));
         foreground.end(at(60_000));
         assert!(foreground.is_busy(at(60_000) + ClientLoad::LINGER - at(1)));
         assert!(!foreground.is_busy(at(60_000) + ClientLoad::LINGER));
+        foreground.begin(at(70_000));
+        assert_eq!(foreground.occupied_time(at(70_005)), at(60_005));
     }
 }

@@ -91,6 +91,17 @@ impl Layouts {
         })
     }
 
+    /// Sets [`MeshSettings::peer_repair_rate`] on all live peers. Those of earlier releases pass it on, and ignore it.
+    pub fn set_peer_repair_rate(&self, bytes_per_second: u64) -> ServiceFuture<'_, Result<MeshSettings>> {
+        Box::pin(async move {
+            let layout = self.require_layout()?;
+            self.exchange_with_majority(&layout).await?;
+            self.learn_settings(self.settings_of(layout.mesh).with_peer_repair_rate(bytes_per_second)?).await?;
+            self.exchange_with_majority(&layout).await?;
+            Ok(self.settings_of(layout.mesh))
+        })
+    }
+
     /// A member whose release knows no settings, and removes any dead member after a minute.
     pub fn earlier_member(&self, layout: &Layout) -> Option<Arc<PeerInfo>> {
         self.members.look(|table| {

@@ -29,7 +29,7 @@ impl Repair {
             Ok(moving) => {
                 flow.writer.send(wire::encode(&Ok::<(), Error>(()))?).await?;
                 let received = self.chunks.receive_unbounded(from, chunk, length, copies, flow).await;
-                moving.rest().await;
+                moving.rest(length.into()).await;
                 received
             }
             Err(error) => {

@@ -382,7 +382,7 @@ impl ReplicationScan<'_> {
         };
         tracing::info!(chunk = %chunk.short(), to = %owner.short(), "sending a missing copy");
         let sent = repair.chunks.send(owner, chunk, bytes, copies, TransferCause::Repair).await;
-        moving.rest().await;
+        moving.rest(length).await;
         match sent {
             Ok(()) => {
                 repair.progress.note(|moving| moving.settle(length, true));

@@ -6,6 +6,8 @@
 //!   a client waits    | chunk |· · · pause · · ·| chunk |· · · pause · · ·|
 //! ```
 //!
+//! The pause follows from how long clients have waited during the transfer, or from the rate that an operator has set.
+//!
 //! Both sides do so, each by its own load: the sender, and the receiver, which admits
 //! the next chunk only after the pause. The bytes are sent when the receiver is ready,
 //! so that the line is free until then.
@@ -19,8 +21,8 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::repair::Repair;
 
-/// The pause after a chunk, as a multiple of its transfer time: repair then uses so
-/// little of the disk, the link and the cores that clients hardly notice.
+/// The pause after a chunk, as a multiple of its transfer time, if clients waited during all of that time. Repair then
+/// uses so little of the disk, the link and the cores that they hardly notice. Beside light clients it is 1.
 const REST_TIMES: u32 = 4;
 
 /// The longest pause, after a chunk over a slow link or to a slow peer.
@@ -55,6 +57,8 @@ impl Default for RecoveryThrottle {
 pub(crate) struct RecoveryPermit<'a> {
     repair: &'a Arc<Repair>,
     began: Duration,
+    /// How long clients had waited in total when the transfer began.
+    occupied_before: Duration,
     _turn: SemaphorePermit<'a>,
 }
 
@@ -87,23 +91,49 @@ impl<'a> RecoveryPermit<'a> {
                 break turn;
             }
         };
-        Ok(Self { repair, began: repair.ports.clock.now(), _turn: turn })
+        let began = repair.ports.clock.now();
+        Ok(Self { repair, began, occupied_before: repair.client_load.occupied_time(began), _turn: turn })
     }
 
-    /// Waits for the pause after the transfer, then frees the slot.
-    pub(crate) async fn rest(self) {
-        let clock = &self.repair.ports.clock;
-        let now = clock.now();
-        let rest = rest(now.saturating_sub(self.began), self.repair.client_load.is_busy(now));
+    /// Waits for the pause after the transfer of so many bytes, then frees the slot.
+    pub(crate) async fn rest(self, bytes: u64) {
+        let (repair, now) = (self.repair, self.repair.ports.clock.now());
+        let rate = repair.layout().and_then(|layout| repair.settings_of(layout.mesh).peer_repair_rate());
+        let budget = match rate {
+            _ if !repair.client_load.is_busy(now) => Budget::Unlimited,
+            Some(bytes_per_second) => Budget::Rate { bytes, bytes_per_second },
+            None => Budget::Load { waited: repair.client_load.occupied_time(now).saturating_sub(self.occupied_before) },
+        };
+        let rest = rest(now.saturating_sub(self.began), budget);
         if !rest.is_zero() {
-            clock.sleep(rest).await;
+            repair.ports.clock.sleep(rest).await;
         }
     }
 }
 
+/// What limits the transfer of a chunk.
+enum Budget {
+    /// No client uses this peer.
+    Unlimited,
+    Rate {
+        bytes: u64,
+        bytes_per_second: u64,
+    },
+    /// Clients have waited for so long during the transfer.
+    Load {
+        waited: Duration,
+    },
+}
+
 /// The pause after a chunk that `took` so long.
-fn rest(took: Duration, somebody_waits: bool) -> Duration {
-    if somebody_waits { (took * REST_TIMES).min(REST_MAX) } else { Duration::ZERO }
+fn rest(took: Duration, budget: Budget) -> Duration {
+    match budget {
+        Budget::Unlimited => Duration::ZERO,
+        Budget::Rate { bytes, bytes_per_second } => {
+            Duration::from_secs_f64(bytes as f64 / bytes_per_second as f64).saturating_sub(took)
+        }
+        Budget::Load { waited } => (took + waited * (REST_TIMES - 1)).min(REST_MAX),
+    }
 }
 
 #[cfg(test)]
@@ -113,8 +143,22 @@ mod tests {
     #[test]
     fn repair_rests_for_others_only_and_never_for_long() {
         let took = Duration::from_millis(100);
-        assert_eq!(rest(took, false), Duration::ZERO);
-        assert_eq!(rest(took, true), took * REST_TIMES);
-        assert_eq!(rest(took * 100, true), REST_MAX);
+        assert_eq!(rest(took, Budget::Unlimited), Duration::ZERO);
+        assert_eq!(rest(took, Budget::Load { waited: took }), took * REST_TIMES);
+        assert_eq!(rest(took * 100, Budget::Load { waited: took * 100 }), REST_MAX);
+    }
+
+    #[test]
+    fn repair_has_half_of_the_time_beside_light_clients() {
+        let took = Duration::from_millis(100);
+        assert_eq!(rest(took, Budget::Load { waited: Duration::ZERO }), took);
+        assert_eq!(rest(took, Budget::Load { waited: took / 10 }), Duration::from_millis(130));
+    }
+
+    #[test]
+    fn a_rate_leaves_the_rest_of_a_chunks_time() {
+        let budget = || Budget::Rate { bytes: 8 << 20, bytes_per_second: 16 << 20 };
+        assert_eq!(rest(Duration::from_millis(100), budget()), Duration::from_millis(400));
+        assert_eq!(rest(Duration::from_secs(1), budget()), Duration::ZERO);
     }
 }

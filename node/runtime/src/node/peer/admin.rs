@@ -95,6 +95,15 @@ impl Peer {
         self.services.layouts.change_settings(None, Some(bytes_per_second)).await
     }
 
+    /// Sets [`MeshSettings::peer_repair_rate`]; 0 restores the default.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for too low a rate; [`Error::NoQuorum`].
+    pub async fn set_peer_repair_rate(&self, bytes_per_second: u64) -> Result<MeshSettings> {
+        self.check_admin("change the settings of the mesh")?;
+        self.services.layouts.set_peer_repair_rate(bytes_per_second).await
+    }
+
     /// Turns [`MeshSettings::auto_vacuum`] on or off.
     ///
     /// # Errors

@@ -13,6 +13,7 @@ Examples:
   shoal settings --repair-delay 16h        machines may be off for a night
   shoal settings --repair-delay 0          the default: repair begins at once
   shoal settings --site-repair-rate 2MiB   leaves room on the line between two sites
+  shoal settings --peer-repair-rate 80MiB  refills a disk at that rate, however busy the peers are
   shoal settings --auto-vacuum on          old versions of tables go after a week")]
 pub struct SettingsArgs {
     /// How long a member may be away before its data moves: 30m, 16h, 3d.
@@ -22,6 +23,10 @@ pub struct SettingsArgs {
     /// Bytes per second that all repair between sites may move together: 500KiB, 2MiB; 0 for no limit.
     #[arg(long, value_name = "SIZE", value_parser = parse_rate, conflicts_with = "repair_delay")]
     site_repair_rate: Option<u64>,
+
+    /// Bytes per second that a peer's repair may move while clients use it: 80MiB; 0 adapts it to their load.
+    #[arg(long, value_name = "SIZE", value_parser = parse_rate, conflicts_with_all = ["repair_delay", "site_repair_rate", "auto_vacuum"])]
+    peer_repair_rate: Option<u64>,
 
     /// Whether each write deletes the files that its table has not used for its retention, a week by default.
     #[arg(long, value_name = "SWITCH", value_parser = ["on", "off"], conflicts_with_all = ["repair_delay", "site_repair_rate"])]
@@ -42,13 +47,15 @@ impl SettingsArgs {
             (Some(seconds), _) => client.set_repair_delay(seconds).await?,
             (None, Some(rate)) => client.set_site_repair_rate(rate).await?,
             (None, None) if let Some(switch) = &self.auto_vacuum => client.set_auto_vacuum(switch == "on").await?,
+            (None, None) if let Some(rate) = self.peer_repair_rate => client.set_peer_repair_rate(rate).await?,
             (None, None) => client.settings().await?,
         };
         if self.json {
             return stdout::json(&settings);
         }
         // A change shows only the setting that it has changed.
-        let shows_all = self.repair_delay.is_none() && self.site_repair_rate.is_none() && self.auto_vacuum.is_none();
+        let numbers = [self.repair_delay, self.site_repair_rate, self.peer_repair_rate];
+        let shows_all = numbers.iter().all(Option::is_none) && self.auto_vacuum.is_none();
         if shows_all || self.repair_delay.is_some() {
             stdout::line(format_args!("repair delay  {}", format_delay(settings.repair_delay_s)))?;
         }
@@ -58,7 +65,15 @@ impl SettingsArgs {
         if shows_all || self.auto_vacuum.is_some() {
             stdout::line(format_args!("auto vacuum  {}", if settings.auto_vacuum { "on" } else { "off" }))?;
         }
-        Ok(())
+        match settings.peer_repair_bytes_per_second {
+            Some(rate) if shows_all || self.peer_repair_rate.is_some() => {
+                stdout::line(format_args!("peer repair rate  {}", format_rate(rate)))
+            }
+            None if self.peer_repair_rate.is_some() => {
+                stdout::line(format_args!("peer repair rate  0 (adapts to the load)"))
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 }
 
