@@ -88,8 +88,10 @@ impl Mesh {
     pub async fn list(&self, prefix: &str) -> Result<Vec<String>> {
         let mut names = Vec::<String>::new();
         loop {
-            let (page, has_more) =
-                self.parts.retry(|| self.peer.list(prefix.to_owned(), names.last().cloned(), PAGE)).await?;
+            let (page, has_more) = self
+                .parts
+                .retry(|| self.peer.list_without_contents(prefix.to_owned(), names.last().cloned(), PAGE))
+                .await?;
             names.extend(page.iter().map(|entry| entry.name.to_string()));
             if !has_more || page.is_empty() {
                 return Ok(names);

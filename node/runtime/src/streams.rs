@@ -15,6 +15,7 @@ mod compaction;
 mod gather;
 mod hints;
 mod keeper;
+mod monitored_names;
 mod ownership;
 mod pipe;
 mod registry;
@@ -47,6 +48,7 @@ use shoal_types::{Block, Error, Format, Live, Manifest, ObjectName, Result, View
 use crate::jobs::Jobs;
 use crate::streams::append::AppendAdmission;
 use crate::streams::gather::AppendQueues;
+use crate::streams::monitored_names::MonitoredNames;
 use crate::streams::registry::KeeperRegistry;
 use crate::streams::requests::RequestFilters;
 use crate::streams::shared_reads::SharedReads;
@@ -66,6 +68,7 @@ pub(crate) struct Streams {
     request_filters: RequestFilters,
     shared_reads: SharedReads,
     registry: KeeperRegistry,
+    monitored: MonitoredNames,
     /// Held while a mirror is created, so that the next one finds its slot.
     slot_choice: futures::lock::Mutex<()>,
     connector: OnceLock<Arc<dyn Connector>>,
@@ -84,6 +87,7 @@ impl Streams {
             request_filters: RequestFilters::default(),
             shared_reads: SharedReads::default(),
             registry: KeeperRegistry::default(),
+            monitored: MonitoredNames::default(),
             slot_choice: Default::default(),
             connector: OnceLock::new(),
         });

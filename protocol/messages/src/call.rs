@@ -15,7 +15,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Caller, Error, Fitness, InputPin, JobId, JobOptions, OutputId, PeerId, Response, Result, wire};
+use shoal_types::{
+    Caller, Error, Fitness, InputPin, JobId, JobOptions, LayoutId, OutputId, PeerId, RegisterPlace, RegisterSpan,
+    Response, Result, wire,
+};
 
 use crate::{AdminReply, AdminRequest, Capabilities, HostPlatform, PromiseHistory, PromiseMark, Shipment};
 
@@ -61,6 +64,8 @@ pub enum Call {
     ShipmentFitness { shipment: Arc<Shipment> },
     /// An operator's request. It is sent as the header of a flow, because it may take long and report progress.
     Admin { request: AdminRequest },
+    /// Like a `RegisterScan` request, without the contents of small objects. The answer is a [`Response`] too.
+    ScanWithoutContents { layout: LayoutId, span: RegisterSpan, after: Option<RegisterPlace>, limit: u32 },
     /// A call of a later release.
     #[serde(other)]
     Unknown,

@@ -53,7 +53,7 @@ pub(crate) async fn list(
     let limit = query::limit(asked.limit, LIST_LIMIT_MAX)?;
     let (entries, more) = match asked.markers {
         true => peer.list_markers(&asked.prefix, asked.after.as_deref(), limit).await?,
-        false => peer.list(asked.prefix, asked.after, limit).await?,
+        false => peer.list_without_contents(asked.prefix, asked.after, limit).await?,
     };
     Ok(Json(ObjectPage { objects: entries.iter().map(ObjectView::from).collect(), more }))
 }

@@ -8,6 +8,7 @@ mod far_writers;
 pub(crate) mod fence;
 pub mod proposer;
 pub mod register_scan;
+pub mod register_sums;
 pub(crate) mod rejoin;
 pub(crate) mod restore;
 pub mod witness_note;
@@ -42,6 +43,8 @@ pub struct Consensus {
     /// Operations that wait for the acceptor.
     waiting: Level,
     witnesses: witnesses::Witnesses,
+    /// Merkle trees over the registers here, for anti-entropy.
+    pub sums: register_sums::RegisterSums,
 }
 
 impl Consensus {
@@ -57,6 +60,7 @@ impl Consensus {
             reservations: Default::default(),
             waiting: Level::default(),
             witnesses: Default::default(),
+            sums: Default::default(),
         }
     }
 

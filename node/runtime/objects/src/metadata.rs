@@ -10,7 +10,8 @@ mod expiry;
 pub mod history;
 pub(crate) mod key_locks;
 pub(crate) mod lifecycle;
-pub(crate) mod listing;
+pub mod listing;
+pub(crate) mod moved_registers;
 pub(crate) mod name_write;
 pub(crate) mod names;
 pub(crate) mod read_repair;
@@ -28,13 +29,13 @@ pub mod versions;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use shoal_cluster::common::merkle::PublishedTrees;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::consensus::Consensus;
 use shoal_cluster::layout::Layouts;
 
 use crate::metadata::buckets::BucketCache;
 use crate::metadata::key_locks::KeyLocks;
+use crate::metadata::moved_registers::HandoverCursor;
 use crate::metadata::tombstone_gc::CleanupStatus;
 
 /// The records of names, buckets and versions.
@@ -47,11 +48,10 @@ pub struct Metadata {
     buckets: BucketCache,
     /// Locks a name while it is written.
     write_locks: KeyLocks,
+    handover: HandoverCursor,
     /// The layout under which this peer has deleted all registers that it is no
     /// acceptor of.
     pub cleanup_status: CleanupStatus,
-    /// Merkle trees over the registers here, for others to compare.
-    pub register_trees: PublishedTrees,
 }
 
 impl Metadata {
@@ -62,8 +62,8 @@ impl Metadata {
             layouts: layouts.clone(),
             buckets: BucketCache::default(),
             write_locks: KeyLocks::default(),
+            handover: HandoverCursor::default(),
             cleanup_status: CleanupStatus::default(),
-            register_trees: PublishedTrees::default(),
         }
     }
 }

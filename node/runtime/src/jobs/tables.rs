@@ -17,6 +17,7 @@ use futures::{FutureExt, StreamExt};
 use globset::{GlobBuilder, GlobMatcher};
 use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
+use shoal_objects::metadata::listing::ScanDetail;
 use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
     Caller, ChunkId, Error, ErrorCode, JobId, JobPlan, JobTerms, ObjectName, ProgramReport, Query, QuerySource, Reach,
@@ -368,7 +369,7 @@ impl Jobs {
         let mut files = Vec::new();
         let mut after: Option<String> = None;
         loop {
-            let (entries, more) = self.list_for(caller, prefix, after.as_deref(), PAGE).await?;
+            let (entries, more) = self.list_for(caller, ScanDetail::Whole, prefix, after.as_deref(), PAGE).await?;
             after = entries.last().map(|entry| entry.name.to_string());
             for entry in
                 entries.into_iter().filter(|entry| entry.manifest.live_kind().is_none() && wanted(entry.name.as_str()))

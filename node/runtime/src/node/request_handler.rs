@@ -101,7 +101,7 @@ impl Services {
             }
             Request::RecoveryStats => Ok(Response::RecoveryStats(self.repair.recovery())),
             Request::RegisterSums { layout, branch } => {
-                Ok(Response::RegisterSums(self.metadata.register_trees.sums(layout, from, branch)))
+                Ok(Response::RegisterSums(self.consensus.sums.of(layout, from, branch)))
             }
             Request::RegisterBallots { layout, leaves, kind, after } => {
                 self.metadata.register_ballots(from, layout, leaves, kind, after).await
@@ -182,9 +182,11 @@ impl Services {
             // It is served only as a flow.
             Call::Admin { .. } => Reply::Unknown,
             // The router answers the calls that take time.
-            Call::QuerySource { .. } | Call::ActorJob { .. } | Call::ShipmentFitness { .. } | Call::Unknown => {
-                Reply::Unknown
-            }
+            Call::QuerySource { .. }
+            | Call::ActorJob { .. }
+            | Call::ShipmentFitness { .. }
+            | Call::ScanWithoutContents { .. }
+            | Call::Unknown => Reply::Unknown,
         }
     }
 

@@ -11,6 +11,7 @@ use shoal_cluster::layout::manager::LayoutMsg;
 use shoal_cluster::layout::merge::ClusterInfo;
 use shoal_cluster::membership::members::MembersMsg;
 use shoal_messages::{Call, Reply};
+use shoal_objects::metadata::listing::ScanDetail;
 use shoal_ports::Inbound;
 use shoal_types::{Error, Gossip, QuerySource, Request, Response, wire};
 use tokio::sync::mpsc;
@@ -124,6 +125,16 @@ impl Services {
                 }
                 Err(error) => tracing::warn!(%error, from = %from.short(), "invalid gossip frame"),
             },
+            Inbound::Call { from, request, reply }
+                if Call::is_in(&request)
+                    && let Ok(Call::ScanWithoutContents { layout, span, after, limit }) = Call::decode(&request) =>
+            {
+                let services = self.clone();
+                self.respond(reply, async move {
+                    services.consensus.await_confirmation(from).await?;
+                    services.metadata.page_here(ScanDetail::WithoutContents, from, layout, span, after, limit).await
+                });
+            }
             Inbound::Call { from, request, reply } if Call::is_in(&request) => {
                 let send = move |answer: Result<Reply, Error>| {
                     let frame = answer.and_then(|answer| answer.encode());
@@ -154,20 +165,24 @@ impl Services {
             }
             Inbound::Call { from, request, reply } => {
                 let services = self.clone();
-                services.clone().spawn("call", async move {
-                    let answer: Result<Response, Error> = match wire::decode::<Request>(&request) {
-                        Ok(request) => services.answer(from, request).await,
-                        Err(error) => Err(error),
-                    };
-                    match wire::encode(&answer) {
-                        Ok(frame) => reply.send(frame),
-                        Err(error) => tracing::error!(%error, "a response could not be encoded"),
-                    }
-                });
+                self.respond(reply, async move { services.answer(from, wire::decode::<Request>(&request)?).await });
             }
             Inbound::Open { from, header, flow } => {
                 self.spawn("flow", self.clone().serve_flow(from, header, flow));
             }
         }
+    }
+
+    fn respond(
+        &self,
+        reply: shoal_ports::Reply,
+        answer: impl Future<Output = Result<Response, Error>> + Send + 'static,
+    ) {
+        self.spawn("call", async move {
+            match wire::encode(&answer.await) {
+                Ok(frame) => reply.send(frame),
+                Err(error) => tracing::error!(%error, "a response could not be encoded"),
+            }
+        });
     }
 }

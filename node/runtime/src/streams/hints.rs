@@ -6,27 +6,36 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::select;
-use shoal_types::{Live, ObjectName, Request};
+use shoal_types::{Live, ObjectName, PeerId, Request};
 
 use crate::streams::Streams;
 
 /// The longest wait for a hint.
 pub(super) const POLL: Duration = Duration::from_secs(1);
 
+/// In place of a version: the name was created or dropped.
+const CREATED_OR_DROPPED: u64 = u64::MAX;
+
 impl Streams {
     /// Tells the keeper of a name, and those of its readers, that it has a new value.
     pub(super) fn announce(self: &Arc<Self>, name: &ObjectName, live: &Live) {
-        self.hint(name, Some(live.version), 1);
-        live.readers.iter().for_each(|reader| self.hint(&reader.name, None, 1));
+        self.hint(self.keepers(name).into_iter().take(1), name, Some(live.version));
+        for reader in &live.readers {
+            self.hint(self.keepers(&reader.name).into_iter().take(1), &reader.name, None);
+        }
     }
 
-    /// Tells all keepers of a name that it was created or dropped.
+    /// Tells all peers that a name was created or dropped. Its keepers come first.
     pub(super) fn announce_to_all(self: &Arc<Self>, name: &ObjectName) {
-        self.hint(name, Some(u64::MAX), usize::MAX);
+        let keepers = self.keepers(name);
+        let live = self.members.look(|table| Vec::from_iter(table.live().map(|(peer, _)| peer)));
+        let others = live.into_iter().filter(|peer| *peer != self.me && !keepers.contains(peer));
+        self.monitored.invalidate();
+        self.hint(keepers.iter().copied().chain(others), name, Some(CREATED_OR_DROPPED));
     }
 
-    fn hint(self: &Arc<Self>, name: &ObjectName, version: Option<u64>, keepers: usize) {
-        for keeper in self.keepers(name).into_iter().take(keepers) {
+    fn hint(self: &Arc<Self>, peers: impl Iterator<Item = PeerId>, name: &ObjectName, version: Option<u64>) {
+        for keeper in peers {
             if keeper == self.me {
                 self.hinted(name, version);
                 continue;
@@ -38,6 +47,9 @@ impl Streams {
 
     /// Takes a hint.
     pub(crate) fn hinted(self: &Arc<Self>, name: &ObjectName, version: Option<u64>) {
+        if version == Some(CREATED_OR_DROPPED) {
+            self.monitored.invalidate();
+        }
         let Some(kept) = self.keep(name) else { return };
         kept.version.change(|known| {
             *known = version.unwrap_or(0).max(*known);

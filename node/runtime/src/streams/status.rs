@@ -51,7 +51,15 @@ impl Streams {
 
     /// Of all names in the caller's buckets, in order. Costs a listing, and two reads of each name at most.
     pub(crate) async fn statuses(&self, caller: &Caller) -> Result<Vec<LiveReport>> {
-        let mut names = self.marked().await?;
+        self.statuses_of(caller, self.marked().await?).await
+    }
+
+    /// Like [`Streams::statuses`], for metrics. It rarely lists, and may miss a name that was just created elsewhere.
+    pub(crate) async fn monitored_statuses(&self, caller: &Caller) -> Result<Vec<LiveReport>> {
+        self.statuses_of(caller, self.recently_marked().await?).await
+    }
+
+    async fn statuses_of(&self, caller: &Caller, mut names: Vec<ObjectName>) -> Result<Vec<LiveReport>> {
         names.retain(|name| caller.may_read(name.as_str()));
         let all = self.read_all(names).await?;
         // Inputs are read after their readers, so they are at least as new.

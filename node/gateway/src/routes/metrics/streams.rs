@@ -11,7 +11,7 @@ use crate::exposition::Exposition;
 const STATE_TIME_MAX: Duration = Duration::from_secs(2);
 
 pub(super) async fn streams(out: &mut Exposition, peer: &Peer) {
-    let Ok(Ok(streams)) = tokio::time::timeout(STATE_TIME_MAX, peer.live_reports()).await else { return };
+    let Ok(Ok(streams)) = tokio::time::timeout(STATE_TIME_MAX, peer.monitored_live_reports()).await else { return };
     let mut family = |name: &'static str, kind, help, value: fn(&LiveReport) -> Option<f64>| {
         out.family(name, kind, help);
         for stream in &streams {

@@ -93,6 +93,11 @@ impl MerkleTrees {
         self.partners.keys().chain(&self.left_out).copied().collect()
     }
 
+    /// Whether there was room for the trees of all partners.
+    pub fn has_all_partners(&self) -> bool {
+        self.left_out.is_empty()
+    }
+
     /// The tree for a partner; `None` if there was no room for it.
     pub fn with(&self, partner: PeerId) -> Option<&MerkleTree> {
         static NOTHING: MerkleTree = MerkleTree::new();

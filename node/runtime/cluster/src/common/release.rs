@@ -8,13 +8,18 @@ pub struct Release(u32, u32);
 
 impl Release {
     pub const ADMIN_REQUESTS: Self = Self(0, 6);
+    /// Earlier releases tell only the keepers of a stream that it was created.
+    pub const ANNOUNCED_STREAMS: Self = Self(0, 6);
     pub const ATTRIBUTES: Self = Self(0, 3);
     pub const BALANCED_PLACEMENT: Self = Self(0, 6);
     pub const BUCKET_LIMITS: Self = Self(0, 4);
+    /// Earlier releases answer with the Merkle trees of their last scan.
+    pub const CURRENT_REGISTER_SUMS: Self = Self(0, 6);
     /// Earlier releases take a delete marker for an empty version.
     pub const DELETE_MARKERS: Self = Self(0, 4);
     pub const MESH_SETTINGS: Self = Self(0, 4);
     pub const RELAYS: Self = Self(0, 4);
+    pub const SCANS_WITHOUT_CONTENTS: Self = Self(0, 6);
     pub const TEMPORARY_CHUNKS: Self = Self(0, 6);
 
     /// Whether a peer runs an earlier release. A version without numbers counts as the newest.

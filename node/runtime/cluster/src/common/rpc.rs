@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
+use shoal_messages::Call;
 use shoal_ports::{Flow, FlowReader, FlowWriter};
-use shoal_types::{Error, PeerId, Request, Response, Result, wire};
+use shoal_types::{Error, LayoutId, PeerId, RegisterPlace, RegisterSpan, Request, Response, Result, wire};
 
 use crate::common::node::Node;
 
@@ -20,6 +21,18 @@ pub trait RequestHandler: Send + Sync {
 }
 
 impl Node {
+    /// Sends [`Call::ScanWithoutContents`] to another peer.
+    pub async fn scan_without_contents(
+        &self,
+        to: PeerId,
+        layout: LayoutId,
+        span: RegisterSpan,
+        after: Option<RegisterPlace>,
+        limit: u32,
+    ) -> Result<Response> {
+        self.call_frame(to, Call::ScanWithoutContents { layout, span, after, limit }.encode()?).await
+    }
+
     /// Reads a flow to its end, for a bounded time. Dropped before that, it would
     /// be reset, and the other side might lose the answer.
     pub async fn drain(&self, mut reader: Box<dyn FlowReader>) {

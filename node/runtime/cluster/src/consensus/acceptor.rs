@@ -16,6 +16,7 @@ use crate::common::lock;
 use crate::common::shutdown::StopReason;
 use crate::consensus::Consensus;
 use crate::consensus::fence::Fence;
+use crate::consensus::register_sums::BallotChange;
 
 /// Operations that are made durable in one sync.
 const BATCH_MAX: usize = 512;
@@ -144,8 +145,9 @@ impl AcceptorState {
         self.consensus.ports.spawner.blocking(Box::new(move || {
             let written = catch_blocking_panic(|| {
                 let store = consensus.ports.store.clone();
-                let (changes, answers) = decide(&*store, batch);
-                match keep(&*store, &changes) {
+                let (mut changes, answers) = decide(&*store, batch);
+                consensus.sums.record(std::mem::take(&mut changes.ballots));
+                match keep(&*store, &changes).inspect_err(|_| consensus.sums.discard()) {
                     Err(Error::DiskFull { .. }) => keep_by_priority(&*store, &changes, answers),
                     synced => answer(answers, &synced),
                 }
@@ -209,6 +211,7 @@ struct BatchChanges {
     forgotten: Vec<RegisterKey>,
     /// Raised by those.
     horizon: Ballot,
+    ballots: Vec<BallotChange>,
 }
 
 /// How many waiting operations fit into one batch. An operation on a register that an
@@ -228,7 +231,8 @@ fn fit_together(waiting: &[QueuedOperation]) -> usize {
 
 /// The changes and answers of a batch.
 fn decide(store: &dyn Store, batch: Vec<QueuedOperation>) -> (BatchChanges, UnsyncedReplies) {
-    let mut changes = BatchChanges { puts: BTreeMap::new(), forgotten: Vec::new(), horizon: Ballot::ZERO };
+    let mut changes =
+        BatchChanges { puts: BTreeMap::new(), forgotten: Vec::new(), horizon: Ballot::ZERO, ballots: Vec::new() };
     let mut answers = Vec::with_capacity(batch.len());
     for QueuedOperation { key, op, reply, .. } in batch {
         answers.push((changes.handle(store, key.clone(), &op), reply, key));
@@ -245,6 +249,15 @@ impl BatchChanges {
         };
         let horizon = self.horizon.max(store.register_horizon()?);
         let (answer, change) = Acceptor::handle(state.as_ref(), horizon, &key, op);
+        let accepted = state.as_ref().map_or(Ballot::ZERO, |state| state.accepted);
+        let after = match &change {
+            Some(Change::Keep(entry)) => entry.accepted,
+            Some(Change::Forget { .. }) => Ballot::ZERO,
+            None => accepted,
+        };
+        if after != accepted {
+            self.ballots.push(BallotChange { key: key.clone(), before: accepted, after });
+        }
         match change {
             Some(Change::Keep(entry)) => {
                 let accepts = state.is_none_or(|state| state.accepted != entry.accepted);

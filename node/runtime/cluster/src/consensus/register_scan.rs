@@ -13,7 +13,7 @@ use crate::consensus::Consensus;
 const PAGE: usize = 1_000;
 
 /// Where a page of registers begins.
-pub(crate) type ScanPosition = (RegisterKind, Option<RegisterPlace>);
+pub type ScanPosition = (RegisterKind, Option<RegisterPlace>);
 
 /// Where all of them begin.
 pub const FIRST: ScanPosition = (RegisterKind::ALL[0], None);

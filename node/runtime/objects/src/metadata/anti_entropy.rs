@@ -5,29 +5,27 @@
 //! peers compare what they have accepted:
 //!
 //! ```text
-//!   A, the smaller id                         B, an acceptor of some of the same registers
+//!   A                                         B, an acceptor of some of the same registers
 //!     |--- RegisterSums(all) ------------------->|  256 hashes, one a branch
 //!     |--- RegisterSums(branch) ---------------->|  256 hashes, one a leaf, of a branch that differs
-//!     |--- RegisterBallots(leaves) ------------->|  key and ballot of each register in them
-//!     |    compare with the registers here, repair those that differ
+//!     |    repair the registers in those leaves that have recently changed here
+//!     |--- RegisterBallots(leaves) ------------->|  only for leaves whose difference lasts: both peers scan
 //! ```
 //!
-//! Each tree covers the registers that both peers accept ([`MerkleTree`]), some 25 bytes for
-//! each. The two trees are not from the same moment: a register that changed in between
-//! seems to differ, which costs a question.
+//! The acceptors keep their trees current, so a round reads only registers that have changed. A scan is needed
+//! after a start or a change of the layout, and for a difference that neither peer remembers.
 //!
-//! Cost, while nothing differs: a walk through the local registers, and 2 KiB for each
-//! pair of peers.
+//! Cost, while nothing differs: 2 KiB for each pair of peers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_cluster::common::merkle::MerkleTrees;
+use shoal_cluster::common::release::Release;
 use shoal_cluster::consensus::register_scan::{self, RegisterCursor};
 use shoal_cluster::layout::stability;
-use shoal_register::merkle::{hash_of, leaf_of};
+use shoal_register::merkle::leaf_of;
 use shoal_types::{
     Ballot, Error, LayoutId, MerkleTree, PeerId, RegisterEntry, RegisterKey, RegisterKind, RegisterPlace, Request,
     Response, Result,
@@ -51,9 +49,20 @@ const PARTNERS_AT_ONCE: usize = 4;
 /// Registers repaired at once.
 const AT_ONCE: usize = 16;
 
+/// The leaves whose sums differ from a partner's, each with the difference.
+type Differences = BTreeMap<u16, u64>;
+
+/// The result of comparing with one partner.
+struct Comparison {
+    differences: Differences,
+    /// The differing registers that a scan has found.
+    found: Vec<RegisterKey>,
+}
+
 impl Metadata {
     /// Compares for as long as the peer lives.
     pub async fn run_anti_entropy(self: Arc<Self>) {
+        let mut earlier = BTreeMap::new();
         loop {
             self.ports.clock.sleep(self.config.timing.repair_interval * INTERVALS).await;
             let layout = self.layout().filter(|layout| !layout.is_joint() && layout.involves(self.me));
@@ -61,29 +70,40 @@ impl Metadata {
                 continue;
             };
             stability::log(
-                self.compare_registers(&layout).await,
+                self.compare_registers(&layout, &mut earlier).await,
                 "repaired registers",
                 "not all registers could be compared",
             );
         }
     }
 
-    /// Compares with all partners; returns how many registers were repaired.
-    async fn compare_registers(self: &Arc<Self>, layout: &Arc<ClusterMap>) -> Result<usize> {
-        let table = self.register_trees.publish(self.hash_registers(layout).await?);
-        let live = |peer: &PeerId| self.is_live(*peer);
-        // In each pair, one peer asks. An unreachable one is compared with later.
+    /// Compares with all partners; returns how many registers were repaired. `earlier` has the differences that
+    /// each partner had last, and gets those of this round.
+    async fn compare_registers(
+        self: &Arc<Self>,
+        layout: &Arc<ClusterMap>,
+        earlier: &mut BTreeMap<PeerId, Differences>,
+    ) -> Result<usize> {
+        if self.consensus.build_register_sums(layout).await? {
+            earlier.clear();
+        }
+        let (recent, mut latest) = (self.consensus.sums.take_recent(), BTreeMap::new());
+        // In each pair, the peer with the smaller id always asks. An unreachable one is compared with later.
+        let is_asked = |peer: &PeerId| *peer > self.me || *peer < self.me && !recent.is_empty();
         let members = layout.members.iter().map(|member| member.id);
-        let asked: Vec<PeerId> = members.filter(|peer| *peer > self.me).filter(live).collect();
-        let compared = stream::iter(asked).map(|peer| {
-            let sums = table.with(peer);
-            async move { (peer, self.differing_registers(layout, peer, sums).await) }
-        });
-        let mut compared = compared.buffer_unordered(PARTNERS_AT_ONCE);
-        let (mut keys, mut failed) = (BTreeSet::new(), None);
-        while let Some((peer, found)) = compared.next().await {
-            match found {
-                Ok(found) => keys.extend(found),
+        let asked = members.filter(is_asked).filter(|peer| self.is_live(*peer));
+        let asked = Vec::from_iter(asked.map(|peer| (peer, earlier.get(&peer).cloned())));
+        let mut compared = stream::iter(asked)
+            .map(|(peer, before)| async move { (peer, self.compare_with(layout, peer, before).await) })
+            .buffer_unordered(PARTNERS_AT_ONCE);
+        let (mut keys, mut scanned, mut failed) = (BTreeSet::new(), Vec::new(), None);
+        while let Some((peer, comparison)) = compared.next().await {
+            match comparison {
+                Ok(Comparison { differences, found }) => {
+                    scanned.extend((!found.is_empty()).then_some(peer));
+                    keys.extend(found);
+                    latest.insert(peer, differences);
+                }
                 // It may not have built its tree yet, or may have gone.
                 Err(error) => {
                     tracing::debug!(%error, peer = %peer.short(), "registers not compared with a peer");
@@ -91,7 +111,14 @@ impl Metadata {
                 }
             }
         }
-        let rounds = stream::iter(keys.into_iter().take(self.config.bounds.differing_registers));
+        // Recent registers may only share their leaf with one that differs, so they have a bound of their own.
+        let keys_max = self.config.bounds.differing_registers;
+        let recent = self.differing_among_recent(layout, recent, &latest).into_iter().take(keys_max);
+        let keys: BTreeSet<RegisterKey> = keys.into_iter().take(keys_max).chain(recent).collect();
+        earlier.append(&mut latest);
+        // The repairs change the differences, and what remains of them must not wait for another round.
+        earlier.retain(|peer, _| !scanned.contains(peer));
+        let rounds = stream::iter(keys);
         let mut rounds =
             rounds.map(|key| async move { self.read_repair(layout, &key).await }).buffer_unordered(AT_ONCE);
         let mut count = 0;
@@ -107,40 +134,79 @@ impl Metadata {
         }
     }
 
-    /// Builds the trees for all partners in one walk.
-    async fn hash_registers(&self, layout: &Arc<ClusterMap>) -> Result<MerkleTrees> {
-        let mut table = MerkleTrees::new(layout.id());
-        let mut from = Some(register_scan::FIRST);
-        while let Some(begin) = from {
-            let (page, next) = self.consensus.scan_registers(begin).await?;
-            for RegisterEntry { key, accepted, .. } in page {
-                let acceptors = key.placed_by().map(|name| layout.acceptors(name).current).unwrap_or_default();
-                if acceptors.contains(&self.me) {
-                    for partner in acceptors.into_iter().filter(|peer| *peer != self.me) {
-                        table.add(partner, leaf_of(&key), hash_of(&key, accepted));
-                    }
-                }
+    /// Returns the recent registers whose leaf differs at one of their acceptors. A register stays among the recent
+    /// ones until all of its acceptors have been found equal.
+    fn differing_among_recent(
+        &self,
+        layout: &ClusterMap,
+        recent: BTreeSet<RegisterKey>,
+        compared: &BTreeMap<PeerId, Differences>,
+    ) -> Vec<RegisterKey> {
+        let (mut differing, mut unconfirmed) = (Vec::new(), Vec::new());
+        for key in recent {
+            let acceptors = key.placed_by().map(|name| layout.acceptors(name).current).unwrap_or_default();
+            let (leaf, mut partners) = (leaf_of(&key), acceptors.iter().filter(|peer| **peer != self.me));
+            let differs = partners.clone().any(|peer| compared.get(peer).is_some_and(|it| it.contains_key(&leaf)));
+            if differs {
+                differing.push(key.clone());
             }
-            from = next;
+            if differs || partners.any(|peer| !compared.contains_key(peer)) {
+                unconfirmed.push(key);
+            }
         }
-        Ok(table)
+        self.consensus.sums.keep_recent(unconfirmed);
+        differing
     }
 
-    /// The registers that differ here and at the partner.
+    /// Compares the trees, and scans for the registers of leaves that differ exactly as they did `before`. A write
+    /// that is under way makes no such difference.
+    async fn compare_with(
+        self: &Arc<Self>,
+        layout: &Arc<ClusterMap>,
+        partner: PeerId,
+        before: Option<Differences>,
+    ) -> Result<Comparison> {
+        let mut differences = self.differences_from(layout, partner).await?;
+        if partner < self.me || differences.is_empty() {
+            return Ok(Comparison { differences, found: Vec::new() });
+        }
+        let info = self.members.look(|table| table.entries.get(&partner)?.info.clone());
+        let before = match before {
+            _ if info.is_some_and(|info| Release::CURRENT_REGISTER_SUMS.is_lacking_at(&info)) => differences.clone(),
+            Some(before) => before,
+            None => {
+                self.ports.clock.sleep(self.config.timing.call).await;
+                std::mem::replace(&mut differences, self.differences_from(layout, partner).await?)
+            }
+        };
+        let lasting = differences.iter().filter(|(leaf, by)| before.get(leaf) == Some(by)).map(|(leaf, _)| *leaf);
+        let found = self.differing_registers(layout, partner, lasting.collect()).await?;
+        Ok(Comparison { differences, found })
+    }
+
+    async fn differences_from(&self, layout: &ClusterMap, partner: PeerId) -> Result<Differences> {
+        let (sums, id) = (&self.consensus.sums, layout.id());
+        let branches = self.register_sums_of(layout, partner, None).await?;
+        let differing = sums.with_tree(id, partner, |ours| ours.differing_branches(&branches));
+        let mut differences = Differences::new();
+        for branch in differing.ok_or_else(|| self.not_ready("it has no sums of its registers"))? {
+            let theirs = self.register_sums_of(layout, partner, Some(branch)).await?;
+            let ours = sums.of(id, partner, Some(branch)).unwrap_or_default();
+            let first_leaf = u16::from(branch) * MerkleTree::WIDTH as u16;
+            let pairs = (first_leaf..=u16::MAX).zip(ours.into_iter().zip(theirs));
+            let unequal = pairs.filter(|(_, (ours, theirs))| ours != theirs);
+            differences.extend(unequal.map(|(leaf, (ours, theirs))| (leaf, ours.wrapping_sub(theirs))));
+        }
+        Ok(differences)
+    }
+
+    /// Scans here and at the partner for the registers of these leaves that differ.
     async fn differing_registers(
         self: &Arc<Self>,
         layout: &Arc<ClusterMap>,
         partner: PeerId,
-        ours: Option<&MerkleTree>,
+        leaves: BTreeSet<u16>,
     ) -> Result<Vec<RegisterKey>> {
-        let Some(ours) = ours else {
-            return Ok(Vec::new());
-        };
-        let branches = ours.differing_branches(&self.register_sums_of(layout, partner, None).await?);
-        let mut leaves = BTreeSet::new();
-        for branch in branches {
-            leaves.extend(ours.differing_leaves(branch, &self.register_sums_of(layout, partner, Some(branch)).await?));
-        }
         if leaves.is_empty() {
             return Ok(Vec::new());
         }

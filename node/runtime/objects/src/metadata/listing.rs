@@ -1,26 +1,30 @@
 //! Lists registers by asking all members.
 
 mod coverage;
+mod page_shares;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::{Either, select};
+use futures::future::{Either, join_all, select};
 use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedMemberBug;
+use shoal_cluster::common::release::Release;
 use shoal_placement::Owners;
 use shoal_types::{
-    Ballot, BucketName, Error, LayoutId, ObjectEntry, PeerId, RegisterEntry, RegisterKey, RegisterKind, RegisterPlace,
-    RegisterSpan, Request, Response, Result, StoredObject,
+    Ballot, BucketName, Error, LayoutId, ObjectEntry, PeerId, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan,
+    Request, Response, Result, StoredObject,
 };
 
 use self::coverage::Coverage;
+use self::page_shares::{MemberPages, first_shares, further_shares};
 use crate::metadata::Metadata;
 use crate::metadata::conditional_write::PutCondition;
 use crate::metadata::names::NameRecord;
+use crate::metadata::scan_here::ENTRIES_MAX;
 
 /// Registers without an agreed value that are read at once. 8–64.
 const SETTLED_AT_ONCE: usize = 32;
@@ -28,6 +32,9 @@ const SETTLED_AT_ONCE: usize = 32;
 /// Once a listing is complete, the other members get as long again as it took, and so long at least. Their answers
 /// only spare quorum reads.
 const GRACE_MIN: Duration = Duration::from_millis(25);
+
+/// How often members are asked for more of one page. After that, the page is shorter.
+const FURTHER_ROUNDS_MAX: usize = 8;
 
 /// A page of registers.
 pub(crate) struct RegisterPage {
@@ -39,18 +46,29 @@ pub(crate) struct RegisterPage {
 
 /// How much of each value a scan needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ScanDetail {
+#[non_exhaustive]
+pub enum ScanDetail {
     Whole,
+    /// The [contents of small objects](shoal_types::Manifest::inline) may be missing.
+    WithoutContents,
     /// [Abridged](shoal_types::NameValue::abridged) values are enough.
     Abridged,
+}
+
+/// What all members are asked for.
+#[derive(Clone, Copy)]
+struct PageRequest<'a> {
+    layout: LayoutId,
+    detail: ScanDetail,
+    span: &'a RegisterSpan,
 }
 
 impl Metadata {
     /// Registers of a span in key order, after `after`: about `limit` of them, perhaps
     /// none though more follow. Includes every write that was complete when this began.
     /// A write of unknown outcome appears as a read from now on would show it. Not a
-    /// snapshot. Costs a call to every member, and a quorum read of each register whose
-    /// newest value has no majority.
+    /// snapshot. Costs a few calls to every member for its share of the page, and a
+    /// quorum read of each register whose newest value has no majority.
     ///
     /// # Errors
     /// [`Error::NoQuorum`] if too few members answer for the list to be complete.
@@ -97,18 +115,17 @@ impl Metadata {
         after: Option<&RegisterPlace>,
         limit: u32,
     ) -> Result<RegisterPage> {
-        let calls = Vec::from_iter(layout.everyone().into_iter().map(|peer| {
-            let (span, after, limit) = (span.clone(), after.cloned(), limit.max(1));
-            let request = match detail == ScanDetail::Abridged && !self.is_of_earlier_release(peer) {
-                true => Request::ListNames { layout: layout.id(), span, after, limit },
-                false => Request::RegisterScan { layout: layout.id(), span, after, limit },
-            };
-            async move { (peer, self.call_for_page(peer, request).await) }
+        let limit = limit.clamp(1, ENTRIES_MAX);
+        let scan = PageRequest { layout: layout.id(), detail, span };
+        let shares = first_shares(layout, limit);
+        let calls = Vec::from_iter(shares.iter().map(|(peer, share)| {
+            let (peer, share) = (*peer, *share);
+            async move { (peer, self.request_page(peer, scan, after.cloned(), share).await) }
         }));
         let mut coverage = Coverage::new(layout);
         let mut silent = calls.len();
         let mut asked = stream::iter(calls).buffer_unordered(usize::MAX);
-        let mut pages: BTreeMap<PeerId, (Vec<RegisterEntry>, bool)> = BTreeMap::new();
+        let mut pages = MemberPages::new();
         let (began, mut behind, mut grace) = (self.ports.clock.now(), None, None);
         loop {
             if grace.is_none() && silent > 0 && coverage.is_complete() {
@@ -144,6 +161,7 @@ impl Metadata {
         }
         let whole = coverage.require(&span.prefix);
         whole.map_err(|error| behind.unwrap_or(error))?;
+        self.complete_page(scan, &mut pages, shares, limit).await;
         let (newest, end) = merge_pages(span, pages);
         let (mut entries, mut unsettled) = (Vec::with_capacity(newest.len()), Vec::new());
         for (key, newest) in newest {
@@ -160,17 +178,85 @@ impl Metadata {
         Ok(RegisterPage { entries, next: end.and_then(|end| end.place()) })
     }
 
+    /// Asks members for more entries until all of them cover `limit` registers. `asked` has their first shares.
+    ///
+    /// If a member fails now, or its values fill a frame, the page ends where its entries do.
+    async fn complete_page(
+        &self,
+        scan: PageRequest<'_>,
+        pages: &mut MemberPages,
+        mut asked: BTreeMap<PeerId, u32>,
+        limit: u32,
+    ) {
+        for _ in 0..FURTHER_ROUNDS_MAX {
+            let shares = further_shares(pages, limit);
+            let is_cut_short = |peer: &PeerId| pages[peer].0.len() < asked[peer] as usize;
+            if shares.is_empty() || shares.keys().any(is_cut_short) {
+                return;
+            }
+            let calls = Vec::from_iter(shares.into_iter().map(|(peer, share)| {
+                let after = pages[&peer].0.last().and_then(|entry| entry.key.place());
+                async move { (peer, share, self.request_page(peer, scan, after, share).await) }
+            }));
+            for (peer, share, answer) in join_all(calls).await {
+                *asked.entry(peer).or_default() += share;
+                if let Ok(Response::Entries { entries, more }) = answer {
+                    let (known, has_more) = pages.entry(peer).or_default();
+                    known.extend(entries);
+                    *has_more = more;
+                }
+            }
+        }
+    }
+
+    async fn request_page(
+        &self,
+        peer: PeerId,
+        PageRequest { layout, detail, span }: PageRequest<'_>,
+        after: Option<RegisterPlace>,
+        limit: u32,
+    ) -> Result<Response> {
+        let span = span.clone();
+        match detail {
+            ScanDetail::Abridged if !self.is_of_earlier_release(peer) => {
+                self.await_page(peer, self.call(peer, Request::ListNames { layout, span, after, limit })).await
+            }
+            ScanDetail::WithoutContents if self.can_omit_contents(peer) => {
+                self.await_page(peer, self.scan_without_contents(peer, layout, span, after, limit)).await
+            }
+            ScanDetail::Whole | ScanDetail::WithoutContents | ScanDetail::Abridged => {
+                self.await_page(peer, self.call(peer, Request::RegisterScan { layout, span, after, limit })).await
+            }
+        }
+    }
+
+    fn can_omit_contents(&self, peer: PeerId) -> bool {
+        let info = self.members.look(|table| table.entries.get(&peer)?.info.clone());
+        peer != self.me && info.is_some_and(|info| !Release::SCANS_WITHOUT_CONTENTS.is_lacking_at(&info))
+    }
+
     /// Objects whose name begins with `prefix`, in byte order, after `after`: at most
     /// `limit`, and whether there may be more. See [`Metadata::scan`] for its
     /// guarantees. The mesh's own bucket and folder markers are left out.
     pub async fn list(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
+        self.list_in(ScanDetail::Whole, prefix, after, limit).await
+    }
+
+    /// Like [`Metadata::list`], with so much of each manifest.
+    pub async fn list_in(
+        &self,
+        detail: ScanDetail,
+        prefix: &str,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<(Vec<ObjectEntry>, bool)> {
         let is_system = |entry: &ObjectEntry| entry.name.bucket() == BucketName::SYSTEM;
-        let (mut entries, mut more) = self.list_any(prefix, after, limit).await?;
+        let (mut entries, mut more) = self.list_any(detail, prefix, after, limit).await?;
         let ends_in_system = more && entries.last().is_some_and(is_system);
         entries.retain(|entry| !is_system(entry));
         if ends_in_system && entries.is_empty() {
             let behind = format!("{}/{}", BucketName::SYSTEM, char::MAX);
-            (entries, more) = self.list_any(prefix, Some(&behind), limit).await?;
+            (entries, more) = self.list_any(detail, prefix, Some(&behind), limit).await?;
         }
         Ok((entries, more))
     }
@@ -186,11 +272,18 @@ impl Metadata {
     /// Like [`Metadata::list`], for the keys in the mesh's own bucket that begin with `prefix`.
     /// `after` is a whole name.
     pub async fn list_system(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
-        self.list_any(&format!("{}/{prefix}", BucketName::SYSTEM), after, limit).await
+        self.list_any(ScanDetail::Whole, &format!("{}/{prefix}", BucketName::SYSTEM), after, limit).await
     }
 
-    async fn list_any(&self, prefix: &str, after: Option<&str>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
-        let (objects, more) = self.list_stored(prefix, after, limit).await?;
+    async fn list_any(
+        &self,
+        detail: ScanDetail,
+        prefix: &str,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<(Vec<ObjectEntry>, bool)> {
+        let (objects, more) =
+            self.list_where(|object| !object.attributes.is_folder, detail, prefix, after, limit).await?;
         Ok((objects.into_iter().map(entry).collect(), more))
     }
 
@@ -201,7 +294,7 @@ impl Metadata {
         after: Option<&str>,
         limit: u32,
     ) -> Result<(Vec<StoredObject>, bool)> {
-        self.list_where(|object| !object.attributes.is_folder, prefix, after, limit).await
+        self.list_where(|object| !object.attributes.is_folder, ScanDetail::Whole, prefix, after, limit).await
     }
 
     /// Like [`Metadata::list`], for the folder markers that it leaves out.
@@ -211,13 +304,15 @@ impl Metadata {
         after: Option<&str>,
         limit: u32,
     ) -> Result<(Vec<ObjectEntry>, bool)> {
-        let (markers, more) = self.list_where(|object| object.attributes.is_folder, prefix, after, limit).await?;
+        let (markers, more) =
+            self.list_where(|object| object.attributes.is_folder, ScanDetail::Whole, prefix, after, limit).await?;
         Ok((markers.into_iter().map(entry).collect(), more))
     }
 
     async fn list_where(
         &self,
         is_wanted: fn(&StoredObject) -> bool,
+        detail: ScanDetail,
         prefix: &str,
         after: Option<&str>,
         limit: u32,
@@ -225,7 +320,7 @@ impl Metadata {
         let span = RegisterSpan::under(RegisterKind::Object, prefix);
         let mut after = after.map(RegisterPlace::of_name);
         loop {
-            let page = self.scan(&span, after.as_ref(), limit).await?;
+            let page = self.scan_in(detail, &span, after.as_ref(), limit).await?;
             let mut more = page.next.is_some();
             let mut entries = Vec::new();
             for (key, value) in page.entries {
@@ -256,7 +351,7 @@ fn entry(object: StoredObject) -> ObjectEntry {
 /// of them cover; `None` if there are no more.
 pub(super) fn merge_pages(
     span: &RegisterSpan,
-    pages: BTreeMap<PeerId, (Vec<RegisterEntry>, bool)>,
+    pages: MemberPages,
 ) -> (BTreeMap<RegisterKey, NewestValue>, Option<RegisterKey>) {
     // Beyond the end of the shortest page, not all members have answered.
     let end: Option<RegisterKey> = pages

@@ -10,7 +10,7 @@ use crate::metadata::Metadata;
 use crate::metadata::listing::ScanDetail;
 
 /// Entries of one page: a full page of S3, and the entry that tells whether more follow.
-const ENTRIES_MAX: u32 = 1_001;
+pub(super) const ENTRIES_MAX: u32 = 1_001;
 
 /// Bytes of an entry beside its name and its value, at most.
 const ENTRY_BYTES: usize = 128;
@@ -47,7 +47,8 @@ impl Metadata {
         self.page_here(ScanDetail::Abridged, from, layout, span, after, limit).await
     }
 
-    async fn page_here(
+    /// Like [`Metadata::scan_here`], with so much of each value.
+    pub async fn page_here(
         &self,
         detail: ScanDetail,
         from: PeerId,
@@ -69,9 +70,12 @@ impl Metadata {
         let limit = limit.clamp(1, ENTRIES_MAX) as usize;
         let scan = move || {
             let mut entries = store.register_scan(&span, after.as_ref(), limit)?;
-            if detail == ScanDetail::Abridged {
-                entries.iter_mut().try_for_each(abridge)?;
-            }
+            let shorten = match detail {
+                ScanDetail::Whole => return Ok(entries),
+                ScanDetail::WithoutContents => without_contents,
+                ScanDetail::Abridged => NameValue::abridged,
+            };
+            entries.iter_mut().try_for_each(|entry| replace_value(entry, shorten))?;
             Ok(entries)
         };
         let mut entries = self.on_disk(DiskCall::RegisterRead, scan).await?;
@@ -96,9 +100,21 @@ impl Metadata {
 }
 
 /// An unreadable value stays as it is: the member that lists reports it, if it is the newest.
-fn abridge(entry: &mut RegisterEntry) -> Result<()> {
+fn replace_value(entry: &mut RegisterEntry, shorten: fn(NameValue) -> NameValue) -> Result<()> {
     if let Some(Ok(value)) = entry.value.as_deref().map(wire::decode::<NameValue>) {
-        entry.value = Some(wire::encode(&value.abridged())?);
+        entry.value = Some(wire::encode(&shorten(value))?);
     }
     Ok(())
+}
+
+fn without_contents(mut value: NameValue) -> NameValue {
+    match &mut value {
+        NameValue::Object(manifest)
+        | NameValue::Appended { manifest, .. }
+        | NameValue::Noncurrent { manifest, .. }
+        | NameValue::Told { manifest, .. }
+        | NameValue::Described { manifest, .. } => manifest.inline = None,
+        NameValue::Tombstone { .. } | NameValue::TombstoneWithRequests { .. } | NameValue::Live { .. } => {}
+    }
+    value
 }

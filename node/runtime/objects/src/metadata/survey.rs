@@ -110,12 +110,16 @@ impl Metadata {
         layout.acceptors(name).groups().iter().all(|group| living(group) > group.len() / 2)
     }
 
-    /// Asks a member for a page of its registers, and waits only briefly for one that is declared dead.
-    pub(super) async fn call_for_page(&self, peer: PeerId, request: Request) -> Result<Response> {
+    /// Waits for a page of a member's registers, but only briefly if that member is declared dead.
+    pub(super) async fn await_page(
+        &self,
+        peer: PeerId,
+        page: impl Future<Output = Result<Response>>,
+    ) -> Result<Response> {
         let is_gone = self.members.look(|table| table.entries.get(&peer).is_some_and(|entry| entry.is_gone()));
         match is_gone && peer != self.me {
-            true => self.timeout("a page of names", DEAD_MEMBER_WAIT, self.call(peer, request)).await,
-            false => self.call(peer, request).await,
+            true => self.timeout("a page of names", DEAD_MEMBER_WAIT, page).await,
+            false => page.await,
         }
     }
 
@@ -156,7 +160,7 @@ impl Metadata {
                     true => Request::ListNames { layout, span, after, limit: PAGE },
                     false => Request::RegisterScan { layout, span, after, limit: PAGE },
                 };
-                async move { (peer, self.call_for_page(peer, request).await) }
+                async move { (peer, self.await_page(peer, self.call(peer, request)).await) }
             };
             let calls = Vec::from_iter(map.everyone().into_iter().map(ask));
             let mut pages = BTreeMap::new();

@@ -4,7 +4,7 @@
 //! cannot bring the old value back. A tombstone is deleted once
 //!
 //! - every acceptor has accepted it at the same ballot,
-//! - every member has deleted the registers that it is no acceptor of (`cleanup`),
+//! - every member has deleted the registers that it is no acceptor of,
 //!   under this very layout, and
 //! - it is older than `grace`, so that no earlier operation is still running.
 //!
@@ -16,9 +16,9 @@
 //! each member if there is anything to delete, and two calls to each acceptor for each
 //! tombstone.
 
-use std::collections::BTreeMap;
+mod ages;
+
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -27,10 +27,13 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_cluster::consensus::register_scan;
 use shoal_cluster::layout::stability;
+use shoal_register::merkle::hash_of;
 use shoal_types::{
-    Ballot, Error, LayoutId, NameValue, RegisterKey, RegisterOp, RegisterReply, Request, Response, Result, wire,
+    Ballot, Error, LayoutId, NameValue, RegisterEntry, RegisterKey, RegisterOp, RegisterReply, Request, Response,
+    Result, wire,
 };
 
+use self::ages::TombstoneAges;
 use crate::metadata::Metadata;
 
 /// Tombstones deleted at once, by all of their acceptors.
@@ -41,9 +44,6 @@ const LET_GO_AT_ONCE: usize = 1_000;
 
 /// Members asked at once whether they have cleaned up.
 const ASKED_AT_ONCE: usize = 16;
-
-/// Tombstones whose age is remembered, some 200 bytes each. Others follow later.
-const REMOVALS_MAX: usize = 100_000;
 
 /// The layout under which this peer has deleted all registers that it is no acceptor
 /// of.
@@ -57,54 +57,75 @@ impl CleanupStatus {
     }
 }
 
-/// Tombstones with the ballot at which they were accepted here, and since when they are
-/// known.
-type Removals = BTreeMap<RegisterKey, (Ballot, Duration)>;
+/// What a round has deleted so far.
+#[derive(Default)]
+struct Deletions {
+    /// Whether all members have cleaned up. They are asked when the first tombstone is due.
+    is_allowed: Option<bool>,
+    count: usize,
+    failure: Option<Error>,
+}
 
 impl Metadata {
     /// Deletes tombstones for as long as the peer lives.
     pub async fn run_tombstone_gc(self: Arc<Self>) {
-        let mut removals = Removals::new();
+        let mut ages = TombstoneAges::default();
         loop {
             let layout = self.layouts.next_stable_round().await;
-            let forgotten = self.remove_tombstones(&layout, &mut removals).await;
+            let forgotten = self.remove_tombstones(&layout, &mut ages).await;
             stability::log(forgotten, "deleted tombstones", "not all tombstones could be deleted");
         }
     }
 
-    /// Looks at all registers here; returns how many tombstones were deleted.
-    async fn remove_tombstones(&self, layout: &ClusterMap, removals: &mut Removals) -> Result<usize> {
-        let present = self.cleanup(layout, removals).await?;
-        *removals = present;
+    /// Scans all registers here. Deletes those that this peer is no acceptor of, and the tombstones that are due.
+    /// Returns the number of the latter.
+    async fn remove_tombstones(&self, layout: &ClusterMap, ages: &mut TombstoneAges) -> Result<usize> {
         let (now, grace) = (self.ports.clock.now(), self.config.timing.grace);
-        let due: Vec<(RegisterKey, Ballot)> = removals
-            .iter()
-            .filter(|(key, (_, since))| {
-                now >= *since + grace + grace / stability::ROUNDS * self.acceptor_rank(layout, key)
-            })
-            .map(|(key, (ballot, _))| (key.clone(), *ballot))
-            .collect();
-        if due.is_empty() {
-            return Ok(0);
+        // The acceptors take turns, so that mostly one of them deletes a tombstone.
+        let age_min = |rank: u32| grace + grace / stability::ROUNDS * rank;
+        let mut scan = ages.scan(now.saturating_sub(age_min(layout.register_owners() as u32)));
+        let (mut from, mut deletions) = (Some(register_scan::FIRST), Deletions::default());
+        while let Some(begin) = from {
+            let (page, next) = self.consensus.scan_registers(begin).await?;
+            let (mut due, elsewhere): (Vec<_>, Vec<_>) = page
+                .into_iter()
+                .partition(|entry| entry.key.placed_by().is_some_and(|name| layout.is_acceptor(self.me, name)));
+            self.forget_here(layout, elsewhere).await?;
+            due.retain(|RegisterEntry { key, accepted, value, .. }| {
+                let since = is_nothing(key, value.as_ref()).then(|| scan.see(hash_of(key, *accepted))).flatten();
+                since.is_some_and(|since| now >= since + age_min(self.acceptor_rank(layout, key)))
+            });
+            self.forget_tombstones(layout, due, &mut deletions).await;
+            from = next;
         }
-        if !self.has_injected(InjectedBug::ForgetsUnasked) {
-            self.require_clean(layout).await?;
+        *ages = scan.finish(self.ports.clock.now());
+        *lock(&self.cleanup_status.0) = Some(layout.id());
+        deletions.failure.map_or(Ok(deletions.count), Err)
+    }
+
+    /// Deletes tombstones on all their acceptors, once all members have cleaned up.
+    async fn forget_tombstones(&self, layout: &ClusterMap, due: Vec<RegisterEntry>, deletions: &mut Deletions) {
+        if due.is_empty() {
+            return;
+        }
+        if deletions.is_allowed.is_none() {
+            if !self.has_injected(InjectedBug::ForgetsUnasked) {
+                deletions.failure = self.require_clean(layout).await.err();
+            }
+            deletions.is_allowed = Some(deletions.failure.is_none());
+        }
+        if deletions.is_allowed == Some(false) {
+            return;
         }
         let mut ends = stream::iter(due)
-            .map(|(key, ballot)| async move { (self.forget_tombstone(layout, &key, ballot).await, key) })
+            .map(|entry| async move { self.forget_tombstone(layout, &entry.key, entry.accepted).await })
             .buffer_unordered(AT_ONCE);
-        let (mut count, mut failed) = (0, None);
-        while let Some((end, key)) = ends.next().await {
+        while let Some(end) = ends.next().await {
             match end {
-                Ok(true) => {
-                    removals.remove(&key);
-                    count += 1;
-                }
-                Ok(false) => {}
-                Err(error) => failed = Some(error),
+                Ok(is_gone) => deletions.count += usize::from(is_gone),
+                Err(error) => deletions.failure = Some(error),
             }
         }
-        failed.map_or(Ok(count), Err)
     }
 
     /// The rank of this peer among the acceptors of a register.
@@ -113,36 +134,13 @@ impl Metadata {
         acceptors.iter().take_while(|peer| **peer != self.me).count() as u32
     }
 
-    /// Walks through all registers here: deletes those that this peer is no acceptor
-    /// of, and returns the tombstones among the others.
-    async fn cleanup(&self, layout: &ClusterMap, known: &Removals) -> Result<Removals> {
-        let now = self.ports.clock.now();
-        let mut removals = Removals::new();
-        let mut from = Some(register_scan::FIRST);
-        while let Some(begin) = from {
-            let (page, next) = self.consensus.scan_registers(begin).await?;
-            let (here, elsewhere): (Vec<_>, Vec<_>) = page
-                .into_iter()
-                .partition(|entry| entry.key.placed_by().is_some_and(|name| layout.is_acceptor(self.me, name)));
-            for entry in here.into_iter().filter(|entry| is_nothing(&entry.key, entry.value.as_ref())) {
-                let since = known.get(&entry.key).filter(|(ballot, _)| *ballot == entry.accepted);
-                if since.is_some() || removals.len() < REMOVALS_MAX {
-                    removals.insert(entry.key, (entry.accepted, since.map_or(now, |(_, since)| *since)));
-                }
-            }
-            let mut gone = stream::iter(elsewhere)
-                .map(|entry| {
-                    let op = RegisterOp::Forget { ballot: entry.accepted };
-                    self.consensus.accept(layout.id(), entry.key, op)
-                })
-                .buffer_unordered(LET_GO_AT_ONCE);
-            while let Some(end) = gone.next().await {
-                end?;
-            }
-            from = next;
-        }
-        *lock(&self.cleanup_status.0) = Some(layout.id());
-        Ok(removals)
+    /// Deletes registers on this peer alone.
+    async fn forget_here(&self, layout: &ClusterMap, entries: Vec<RegisterEntry>) -> Result<()> {
+        let forget = |entry: RegisterEntry| {
+            self.consensus.accept(layout.id(), entry.key, RegisterOp::Forget { ballot: entry.accepted })
+        };
+        let gone = stream::iter(entries).map(forget).buffer_unordered(LET_GO_AT_ONCE);
+        gone.try_for_each(|_| std::future::ready(Ok(()))).await
     }
 
     /// An error unless all members have cleaned up.

@@ -4,21 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use futures::{StreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::layout::unavailable::UnavailableMembers;
-use shoal_types::{PeerId, RegisterKind, RegisterSpan, Result};
+use shoal_types::{PeerId, Result};
 
+use crate::metadata::moved_registers::HandoverProgress;
 use crate::repair::Repair;
 use crate::repair::merkle_diff::MerkleDiff;
 use crate::repair::re_replication::ReplicationScan;
 use crate::repair::skipped_targets::SkippedTargets;
-
-/// Registers rewritten at once.
-const REGISTERS_AT_ONCE: usize = 16;
-
-/// Registers looked at in one step.
-const PAGE: usize = 1_000;
 
 /// What a round looks at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,7 +45,11 @@ impl Repair {
         }
         self.progress.begin(layout, self.ports.clock.now());
         if layout.is_joint() {
-            self.rewrite_registers().await?;
+            let note = |step| match step {
+                HandoverProgress::Found(count) => self.progress.note(|moving| moving.names_seen += count),
+                HandoverProgress::Moved => self.progress.note(|moving| moving.names_settled += 1),
+            };
+            self.metadata.rewrite_moved_registers(layout, note).await?;
         }
         let (before, differing) = match scope {
             RoundScope::Everything => (None, None),
@@ -86,31 +84,6 @@ impl Repair {
             return Ok(());
         }
         skipped.into_result()
-    }
-
-    /// Writes every register that is known here again: what the old owners agreed on is
-    /// then known to a majority of the new ones.
-    async fn rewrite_registers(&self) -> Result<()> {
-        for kind in RegisterKind::ALL {
-            let (span, mut after) = (RegisterSpan::all(kind), None);
-            loop {
-                let (store, span, from) = (self.ports.store.clone(), span.clone(), after.take());
-                let page = self.blocking(move || store.register_scan(&span, from.as_ref(), PAGE)).await?;
-                let Some(last) = page.last().and_then(|entry| entry.key.place()) else {
-                    break;
-                };
-                self.progress.note(|moving| moving.names_seen += page.len() as u64);
-                let mut rounds = stream::iter(page)
-                    .map(|entry| async move { self.metadata.quorum_read(&entry.key).await })
-                    .buffer_unordered(REGISTERS_AT_ONCE);
-                while let Some(outcome) = rounds.next().await {
-                    outcome?;
-                    self.progress.note(|moving| moving.names_settled += 1);
-                }
-                after = Some(last);
-            }
-        }
-        Ok(())
     }
 }
 

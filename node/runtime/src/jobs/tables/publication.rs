@@ -15,6 +15,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::conditional_write::PutCondition;
+use shoal_objects::metadata::listing::ScanDetail;
 use shoal_types::{
     BucketName, Error, ErrorClass, Etag, JobId, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName, ProgramOutput,
     Result, wire,
@@ -136,6 +137,7 @@ impl Jobs {
     /// writes the names that a peer has left unwritten.
     pub(crate) fn list<'a>(
         &'a self,
+        detail: ScanDetail,
         prefix: &'a str,
         after: Option<&'a str>,
         limit: u32,
@@ -143,7 +145,7 @@ impl Jobs {
         Box::pin(async move {
             let (mut alone_until, mut tries) = (None, 0);
             loop {
-                let page = self.metadata.list(prefix, after, limit).await?;
+                let page = self.metadata.list_in(detail, prefix, after, limit).await?;
                 let Some(list) = self.list_among(&page.0, prefix).await else { return Ok(page) };
                 let now = self.ports.clock.now();
                 if now < *alone_until.get_or_insert(now + ALONE) {
@@ -177,7 +179,7 @@ impl Jobs {
         let Some(list) = page.entries.iter().find(|entry| entry.key().rsplit('/').next() == Some(LIST)) else {
             return Ok(page);
         };
-        self.list(&format!("{root}{}", list.key()), None, 1).await?;
+        self.list(ScanDetail::Whole, &format!("{root}{}", list.key()), None, 1).await?;
         self.metadata.list_keys(&root, query).await
     }
 

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
+use shoal_objects::metadata::listing::ScanDetail;
 use shoal_ports::{BoxFuture, FilePage, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{Caller, Error, JobId, Manifest, ObjectEntry, Result};
 
@@ -20,6 +21,7 @@ impl Jobs {
     pub(crate) async fn list_for(
         &self,
         caller: &Caller,
+        detail: ScanDetail,
         prefix: &str,
         after: Option<&str>,
         limit: u32,
@@ -30,7 +32,7 @@ impl Jobs {
             if room == 0 {
                 return Ok((entries, true));
             }
-            let (page, more) = self.list(&prefix, after, room).await?;
+            let (page, more) = self.list(detail, &prefix, after, room).await?;
             entries.extend(page);
             if more {
                 return Ok((entries, true));

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
+use shoal_objects::metadata::listing::ScanDetail;
 use shoal_objects::metadata::versions::NoncurrentVersion;
 use shoal_objects::objects::put::PutOutcome;
 use shoal_objects::objects::request::{ContentOptions, CopyVersion};
@@ -162,10 +163,30 @@ impl Peer {
     /// Objects whose name begins with `prefix`, in byte order, after `after`; and
     /// whether there may be more. A key sees only its buckets.
     pub async fn list(&self, prefix: String, after: Option<String>, limit: u32) -> Result<(Vec<ObjectEntry>, bool)> {
+        self.list_in(ScanDetail::Whole, prefix, after, limit).await
+    }
+
+    /// Like [`Peer::list`], but the [contents of small objects](Manifest::inline) may be missing, which is cheaper.
+    pub async fn list_without_contents(
+        &self,
+        prefix: String,
+        after: Option<String>,
+        limit: u32,
+    ) -> Result<(Vec<ObjectEntry>, bool)> {
+        self.list_in(ScanDetail::WithoutContents, prefix, after, limit).await
+    }
+
+    async fn list_in(
+        &self,
+        detail: ScanDetail,
+        prefix: String,
+        after: Option<String>,
+        limit: u32,
+    ) -> Result<(Vec<ObjectEntry>, bool)> {
         let _request = ClientRequest::begin(&self.services.node);
         let caller = caller_at(&self.caller, &prefix);
         caller.prefixes_to_list(&prefix).inspect_err(|_| self.log_refusal("list", &prefix))?;
-        self.services.jobs.list_for(&caller, &prefix, after.as_deref(), limit).await
+        self.services.jobs.list_for(&caller, detail, &prefix, after.as_deref(), limit).await
     }
 
     /// Removes a name; returns whether it existed, or was removed by this very request.

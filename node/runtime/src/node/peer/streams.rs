@@ -119,6 +119,11 @@ impl Peer {
         self.services.streams.statuses(&self.caller).await
     }
 
+    /// Like [`Peer::live_reports`], for frequent calls. A name that another peer has just created may be missing.
+    pub async fn monitored_live_reports(&self) -> Result<Vec<LiveReport>> {
+        self.services.streams.monitored_statuses(&self.caller).await
+    }
+
     /// Moves a live name that nothing reads. If it `replaces`, one of the same kind at `to` is dropped.
     pub async fn rename_live(&self, from: ObjectName, to: ObjectName, replaces: bool) -> Result<()> {
         self.services.streams.rename(&self.caller, &from.for_clients()?, &to.for_clients()?, replaces).await
