@@ -78,8 +78,8 @@ pub use joining::{JoiningRow, joining};
 pub use random::Random;
 pub use replay::{Origin, Replay};
 pub use report::{
-    FaultMark, HostSpan, HostState, JobLine, OperationFailure, OperationStats, PeerLoad, Report, Sample, SiteTraffic,
-    TaskEnd, TaskSpan, Violation,
+    FaultMark, HostSpan, HostState, JobLine, MessageCost, OperationFailure, OperationStats, PeerLoad, Report, RunCosts,
+    Sample, SiteTraffic, TaskEnd, TaskSpan, Violation,
 };
 pub use scenario::{Bytes, Hosts, JobEntry, Scenario, Share, Site, Span, Times, Vary, Wires, Workload};
 pub use shrink::{ShrinkStep, Shrunk, Size, shrink};

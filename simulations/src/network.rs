@@ -14,6 +14,7 @@ mod links;
 mod packet;
 mod path;
 mod sites;
+mod traffic;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -66,6 +67,7 @@ pub(crate) struct Network {
     pub(crate) calls: Calls,
     pub(crate) pipes: Pipes,
     pub(crate) sites: SiteLines,
+    pub(crate) traffic: traffic::Traffic,
     pub(crate) sent_bytes: u64,
     /// How many things have ever waited for a line.
     transfers: u64,
@@ -82,6 +84,7 @@ impl Network {
             calls: Calls::default(),
             pipes: Pipes::default(),
             sites: SiteLines::default(),
+            traffic: traffic::Traffic::default(),
             sent_bytes: 0,
             transfers: 0,
         }

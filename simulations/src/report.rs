@@ -145,6 +145,27 @@ pub struct SiteTraffic {
     pub received_bytes: u64,
 }
 
+/// What peers have sent and read since the mesh was there with its data. See [`crate::Watch::costs`].
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RunCosts {
+    /// The most bytes come first.
+    pub messages: Vec<MessageCost>,
+    /// The records that peers have read in scans of their own registers.
+    pub registers_scanned: u64,
+}
+
+/// The calls, flows or gossip messages of one kind.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MessageCost {
+    /// Its name in the protocol, such as `ChunkPut`. Names may change with any release.
+    pub message: String,
+    pub count: u64,
+    /// Of both directions.
+    pub bytes: u64,
+}
+
 /// A host in one state for a while.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostSpan {

@@ -163,6 +163,7 @@ impl Simulation {
         let mut report = account::report(self, &world, &samples, checks, healed_after);
         (report.formed, report.formed_wall) = formed.get();
         watch.set_site_traffic(world.state().network.sites.take_traffic());
+        watch.set_costs(world.state().network.traffic.take());
         watch.set_operation_failures(world.state().ledger.failures.summary());
         world.clear();
         // What was aborted is dropped when it is polled next.
@@ -263,6 +264,7 @@ impl Simulation {
         let begun = world.now();
         note_formed();
         world.state().network.sites.take_traffic();
+        world.state().network.traffic.take();
         world.state().watch.begin(begun);
         world.tell(None, "the mesh is there, with its data");
         let strikes = self.strikes();

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::host::HostId;
-use crate::report::{OperationFailure, SiteTraffic};
+use crate::report::{OperationFailure, RunCosts, SiteTraffic};
 
 /// Events between two looks at the real clock.
 const LOOK_EVERY: u64 = 256;
@@ -29,6 +29,7 @@ struct Seen {
     checks_liveness: AtomicBool,
     sites: Mutex<Vec<SiteTraffic>>,
     failures: Mutex<Vec<OperationFailure>>,
+    costs: Mutex<RunCosts>,
 }
 
 impl Default for Seen {
@@ -41,6 +42,7 @@ impl Default for Seen {
             checks_liveness: AtomicBool::new(false),
             sites: Mutex::default(),
             failures: Mutex::default(),
+            costs: Mutex::default(),
         }
     }
 }
@@ -97,6 +99,15 @@ impl Watch {
     /// Why the operations of clients failed, once the run has ended. The most frequent cause comes first.
     pub fn operation_failures(&self) -> Vec<OperationFailure> {
         self.seen.failures.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The messages between peers by kind, and the records that they have scanned, once the run has ended.
+    pub fn costs(&self) -> RunCosts {
+        self.seen.costs.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_costs(&self, costs: RunCosts) {
+        *self.seen.costs.lock().unwrap_or_else(PoisonError::into_inner) = costs;
     }
 
     pub(crate) fn set_operation_failures(&self, failures: Vec<OperationFailure>) {

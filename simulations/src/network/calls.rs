@@ -11,6 +11,7 @@ use shoal_types::{Error, PeerId, Result};
 use super::Packet;
 use super::links::Epoch;
 use super::path::Kind;
+use super::traffic::MessageKind;
 use crate::host::HostId;
 use crate::world::World;
 
@@ -24,7 +25,7 @@ pub(crate) struct Calls {
     pub(crate) asked: Option<Asked>,
 }
 
-/// What peers ask each other about chunks.
+/// What peers ask each other.
 #[cfg(test)]
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Asked {
@@ -45,19 +46,33 @@ pub(crate) struct Asked {
     /// Buckets of outputs that were asked for by a prefetch or its rest, and by a task alone.
     pub(crate) prefetched: usize,
     pub(crate) fetched: usize,
+    /// Calls for operations on the registers of names.
+    pub(crate) register_calls: usize,
+    /// The entries that listings were sent, and the bytes of those answers.
+    pub(crate) entries: usize,
+    pub(crate) entry_bytes: usize,
 }
 
 #[cfg(test)]
 impl Asked {
     fn note(&mut self, frame: &Bytes) {
-        use shoal_types::{Request, wire};
+        use shoal_types::{RegisterKey, Request, wire};
         match wire::decode::<Request>(frame) {
+            Ok(Request::Register { key: RegisterKey::Object(_), .. }) => return self.register_calls += 1,
             Ok(Request::ChunkHas { chunks }) => self.ids += chunks.len(),
             Ok(Request::EnsureReplication { chunks }) => self.ids += chunks.len(),
             Ok(Request::ChunkSums { .. }) => self.sums += 1,
             Ok(_) | Err(_) => return,
         }
         self.bytes += frame.len();
+    }
+
+    fn note_answer(&mut self, frame: &Bytes) {
+        use shoal_types::{Response, wire};
+        if let Ok(Ok(Response::Entries { entries, .. })) = wire::decode::<Result<Response>>(frame) {
+            self.entries += entries.len();
+            self.entry_bytes += frame.len();
+        }
     }
 
     pub(super) fn note_flow(&mut self, header: &FlowHeader) {
@@ -75,6 +90,7 @@ struct Call {
     to: HostId,
     peer: PeerId,
     epoch: Epoch,
+    kind: MessageKind,
     answer: oneshot::Sender<Result<Bytes>>,
 }
 
@@ -136,7 +152,8 @@ impl World {
                 asked.note(&frame);
             }
             let call = state.network.calls.last;
-            state.network.calls.waiting.insert(call, Call { from, to, peer, epoch, answer });
+            let kind = state.network.traffic.count_call(&frame);
+            state.network.calls.waiting.insert(call, Call { from, to, peer, epoch, kind, answer });
             state.send(self.seed(), from, to, Kind::Call, 1, Packet::Request { from, epoch, call, frame });
             Waiting { world: self.clone(), call }
         };
@@ -146,8 +163,13 @@ impl World {
     }
 
     pub(super) fn answer_arrives(&self, call: u64, frame: Option<Bytes>) {
+        #[cfg(test)]
+        if let (Some(asked), Some(frame)) = (&mut self.state().network.calls.asked, &frame) {
+            asked.note_answer(frame);
+        }
         let found = self.state().network.calls.waiting.remove(&call);
         if let Some(found) = found {
+            self.state().network.traffic.add_bytes(found.kind, frame.as_ref().map_or(0, Bytes::len) as u64);
             let gone = || Error::Unreachable { peer: found.peer, why: "it let go of a request".into() };
             let _ = found.answer.send(frame.ok_or_else(gone));
         }

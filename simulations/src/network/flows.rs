@@ -14,6 +14,7 @@ use shoal_types::{Error, FlowHeader, PeerId, Result};
 
 use super::links::Epoch;
 use super::path::Kind;
+use super::traffic::MessageKind;
 use super::{Packet, Piece};
 use crate::host::HostId;
 use crate::world::{State, World};
@@ -42,6 +43,7 @@ struct Pipe {
     writer: HostId,
     reader: HostId,
     epoch: Epoch,
+    kind: MessageKind,
     /// Frames sent, and those of them that were read, as the writer knows.
     sent: u64,
     credited: u64,
@@ -72,11 +74,12 @@ impl Pipe {
         }
     }
 
-    fn new(writer: HostId, reader: HostId, epoch: Epoch, scaled: bool) -> Self {
+    fn new(writer: HostId, reader: HostId, epoch: Epoch, kind: MessageKind, scaled: bool) -> Self {
         Self {
             writer,
             reader,
             epoch,
+            kind,
             sent: 0,
             credited: 0,
             early: BTreeMap::new(),
@@ -221,11 +224,12 @@ impl World {
         };
         let flow = {
             let mut state = self.state();
+            let counted = state.network.traffic.count_flow(relayed.as_ref().unwrap_or(&header));
             let pipes = &mut state.network.pipes;
             let there = pipes.last + 1;
             pipes.last += 2;
-            pipes.pipes.insert(there, Pipe::new(from, to, epoch, scaled));
-            pipes.pipes.insert(there + 1, Pipe::new(to, from, epoch, scaled));
+            pipes.pipes.insert(there, Pipe::new(from, to, epoch, counted, scaled));
+            pipes.pipes.insert(there + 1, Pipe::new(to, from, epoch, counted, scaled));
             let packet = Packet::Open { from, epoch, flow: there, header };
             state.send(self.seed(), from, to, Kind::Stream, 1, packet);
             there
@@ -350,6 +354,9 @@ impl State {
         let (order, from, to) = (pipe.sent, pipe.writer, pipe.reader);
         pipe.sent += 1;
         let scale = pipe.scale(&piece, scale);
+        if let Piece::Frame(frame) = &piece {
+            self.network.traffic.add_bytes(pipe.kind, (frame.len() as u64).saturating_mul(scale));
+        }
         self.send(seed, from, to, Kind::Bulk, scale, Packet::Piece { pipe: number, number: order, piece });
     }
 }

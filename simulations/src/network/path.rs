@@ -32,6 +32,9 @@ impl State {
         let now = self.heap.now();
         // What a real one would send: the bytes of a chunk stand for more.
         let bytes = (packet.bytes().len() as u64).saturating_mul(scale);
+        if let Packet::Gossip { frame, .. } = &packet {
+            self.network.traffic.count_gossip(frame);
+        }
         let sender = &mut self.hosts[from.index()];
         sender.packets += 1;
         let mut fate = Random::of(seed, &[u64::from(from.0), sender.incarnations, sender.packets]);

@@ -211,7 +211,9 @@ impl Store for WitnessedStore {
         after: Option<&RegisterPlace>,
         limit: usize,
     ) -> Result<Vec<RegisterEntry>> {
-        self.store.register_scan(span, after, limit)
+        let entries = self.store.register_scan(span, after, limit)?;
+        self.world.state().network.traffic.registers_scanned += entries.len() as u64;
+        Ok(entries)
     }
 
     fn note_get(&self, name: &str) -> Result<Option<Bytes>> {

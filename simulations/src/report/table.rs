@@ -6,7 +6,10 @@ use std::time::Duration;
 use super::figures::Spread;
 use super::grid::{Grid, Lean};
 use super::units::{bytes, count, counted, shortened, time};
-use super::{OperationFailure, PeerLoad, Report, SiteTraffic, Violation};
+use super::{OperationFailure, PeerLoad, Report, RunCosts, SiteTraffic, Violation};
+
+/// Kinds of messages that are shown.
+const MESSAGE_KINDS_MAX: usize = 6;
 
 /// No line is wider, but for the commands that one copies.
 const WIDTH: usize = 100;
@@ -45,6 +48,16 @@ impl Report {
 
     /// The same, with the reasons why operations failed.
     pub fn to_table_with_failures(&self, sites: &[SiteTraffic], failures: &[OperationFailure]) -> String {
+        self.to_table_with_costs(sites, failures, &RunCosts::default())
+    }
+
+    /// The same, with the kinds of messages that took the most bytes.
+    pub fn to_table_with_costs(
+        &self,
+        sites: &[SiteTraffic],
+        failures: &[OperationFailure],
+        costs: &RunCosts,
+    ) -> String {
         let mut page = Page::default();
         self.verdict_part(&mut page);
         self.jobs_part(&mut page);
@@ -55,6 +68,13 @@ impl Report {
         }
         self.operations_part(&mut page);
         page.failures(failures);
+        if !costs.messages.is_empty() {
+            page.head("messages");
+            for cost in costs.messages.iter().take(MESSAGE_KINDS_MAX) {
+                page.figure(&cost.message, &format!("{} with {}", count(cost.count), bytes(cost.bytes)));
+            }
+            page.figure("registers scanned", &count(costs.registers_scanned));
+        }
         self.loads_part(&mut page);
         self.timeline_part(&mut page);
         self.run_part(&mut page);

@@ -5,6 +5,7 @@ mod clocks;
 mod collecting;
 mod collecting_now;
 mod copies;
+mod costs;
 mod crowd;
 mod delegation;
 mod disaster;

@@ -7,7 +7,9 @@ use indicatif::{ProgressBar, ProgressStyle};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::Interrupts;
 use shoal_cli::units::{self, count};
-use shoal_sim::{OperationFailure, Report, ShrinkStep, Simulation, SiteTraffic, SwarmProgress, Watch, on_own_stack};
+use shoal_sim::{
+    OperationFailure, Report, RunCosts, ShrinkStep, Simulation, SiteTraffic, SwarmProgress, Watch, on_own_stack,
+};
 
 use super::options::failure_of_run;
 
@@ -75,6 +77,7 @@ pub(super) struct RunOutcome {
     pub(super) report: Report,
     pub(super) sites: Vec<SiteTraffic>,
     pub(super) failures: Vec<OperationFailure>,
+    pub(super) costs: RunCosts,
     /// The signal that ended it early.
     pub(super) signal: Option<i32>,
 }
@@ -98,7 +101,7 @@ pub(super) async fn run(simulation: &Simulation) -> Result<RunOutcome, Failure> 
             report = &mut report => {
                 let report = report?.map_err(failure_of_run)?;
                 let failures = seen.operation_failures();
-                return Ok(RunOutcome { report, sites: seen.site_traffic(), failures, signal });
+                return Ok(RunOutcome { report, sites: seen.site_traffic(), failures, costs: seen.costs(), signal });
             }
             number = interrupted => {
                 signal = Some(number);

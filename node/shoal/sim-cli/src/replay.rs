@@ -40,16 +40,19 @@ impl ReplayArgs {
         let replay: Replay = self.line.join(" ").parse().map_err(usage)?;
         let mut simulation = load(&replay)?;
         simulation.aloud = self.verbose;
-        let RunOutcome { report, sites, failures, signal } = progress::run(&simulation).await?;
+        let RunOutcome { report, sites, failures, costs, signal } = progress::run(&simulation).await?;
         if let Some(path) = &self.plot {
             verdict::plot(&report, path)?;
         }
         // The trace of an interrupted run cannot be compared.
         let same = replay.is_same_trace(&report.trace).filter(|_| !report.interrupted);
         if self.json {
-            verdict::lines(&report, json!({ "sites": sites, "failures": failures, "same_trace": same }))?;
+            verdict::lines(
+                &report,
+                json!({ "sites": sites, "failures": failures, "costs": costs, "same_trace": same }),
+            )?;
         } else {
-            stdout::line(report.to_table_with_failures(&sites, &failures).trim_end())?;
+            stdout::line(report.to_table_with_costs(&sites, &failures, &costs).trim_end())?;
             match same {
                 None => {}
                 Some(true) => stdout::line("the same run: its trace is that of the line")?,

@@ -36,12 +36,12 @@ impl RunArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let mut simulation = self.world.simulation()?;
         simulation.aloud = self.verbose;
-        let RunOutcome { report, sites, failures, signal } = progress::run(&simulation).await?;
+        let RunOutcome { report, sites, failures, costs, signal } = progress::run(&simulation).await?;
         if let Some(path) = &self.plot {
             verdict::plot(&report, path)?;
         }
         if !self.json {
-            stdout::line(report.to_table_with_failures(&sites, &failures).trim_end())?;
+            stdout::line(report.to_table_with_costs(&sites, &failures, &costs).trim_end())?;
         }
         let shrunk = match signal {
             Some(_) => None,
@@ -50,7 +50,7 @@ impl RunArgs {
         if self.json {
             verdict::lines(
                 &report,
-                json!({ "sites": sites, "failures": failures, "shrunk": shrunk.as_ref().map(|shrunk| shrunk.json()) }),
+                json!({ "sites": sites, "failures": failures, "costs": costs, "shrunk": shrunk.as_ref().map(|shrunk| shrunk.json()) }),
             )?;
         } else if let Some(shrunk) = &shrunk {
             shrunk.print()?;
