@@ -118,8 +118,9 @@ impl AggregateUDFImpl for MinMax {
         }
     }
 
-    fn set_monotonicity(&self, data_type: &DataType) -> SetMonotonicity {
-        self.plain.inner().set_monotonicity(data_type)
+    /// A running extreme may begin with NULLs, but DataFusion would take it for sorted with NULLs last.
+    fn set_monotonicity(&self, _: &DataType) -> SetMonotonicity {
+        SetMonotonicity::NotMonotonic
     }
 }
 

@@ -101,8 +101,9 @@ impl AggregateUDFImpl for Sum {
         ReversedUDAF::Identical
     }
 
-    fn set_monotonicity(&self, data_type: &DataType) -> SetMonotonicity {
-        self.plain.inner().set_monotonicity(data_type)
+    /// A running sum may begin with NULLs, but DataFusion would take it for sorted with NULLs last.
+    fn set_monotonicity(&self, _: &DataType) -> SetMonotonicity {
+        SetMonotonicity::NotMonotonic
     }
 }
 
