@@ -157,3 +157,54 @@ async fn ranks_are_ordinary_integers_and_flags_take_a_digit_as_default() {
     }
     assert!(mesh.sql("SELECT lag(i = 0, 1, 2) OVER (ORDER BY i) FROM range(2) r(i)").await.is_err());
 }
+
+/// A condition on a label moved below the aggregate, which then returned a row for no input.
+#[tokio::test]
+async fn a_condition_without_columns_drops_the_row_of_a_total() {
+    let mesh = mesh();
+    for groups in ["", "GROUP BY ()", "GROUP BY ROLLUP (k)", "GROUP BY CUBE (k, m)", "GROUP BY k"] {
+        let totals = format!("SELECT 'total' AS label, count(*) AS n FROM 'b/t.csv' {groups}");
+        let report = format!("SELECT * FROM ({totals} UNION ALL SELECT 'row', v FROM 'b/t.csv' WHERE v = 10)");
+        for condition in [
+            "label = 'row'",
+            "label <> 'total' AND n >= 0",
+            "upper(label) IN ('ROW', 'DAY')",
+            "label = (SELECT 'row' FROM 'b/t.csv' LIMIT 1)",
+            "label = 'row' OR (SELECT max(v) FROM 'b/t.csv') > 99",
+        ] {
+            let sql = format!("{report} WHERE {condition}");
+            assert_eq!(mesh.lines(&sql).await, ["row,10"], "{sql}");
+        }
+        let sql = format!("{totals} HAVING (SELECT max(v) FROM 'b/t.csv') > 99");
+        assert_eq!(mesh.lines(&sql).await, [""; 0], "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn a_random_condition_samples_the_output_of_an_operator_and_not_its_input() {
+    let mesh = mesh();
+    let rows = "FROM range(400) t(i)";
+    for query in [
+        format!("SELECT count(*) AS n {rows} GROUP BY i % 100 HAVING random() < 0.5"),
+        format!("FROM (SELECT count(*) OVER (PARTITION BY i % 100) AS n {rows}) WHERE random() < 0.5"),
+    ] {
+        assert_eq!(mesh.lines(&format!("SELECT min(n), max(n) FROM ({query})")).await, ["4,4"], "{query}");
+    }
+}
+
+/// The sort was dropped, because a running maximum counted as ascending with NULLs last.
+#[tokio::test]
+async fn a_running_aggregate_that_begins_with_null_is_sorted_like_any_column() {
+    let mesh = mesh();
+    let rows = "(VALUES (1, NULL), (2, 3), (3, 5), (4, 1)) t(i, x)";
+    for (call, direction, expected) in [
+        ("max(x)", "", ["2", "3", "4", "1"]),
+        ("min(x)", "DESC", ["2", "3", "4", "1"]),
+        ("sum(x::BIGINT UNSIGNED)", "", ["2", "3", "4", "1"]),
+        ("max(x)", "NULLS FIRST", ["1", "2", "3", "4"]),
+    ] {
+        let nulls = if direction.contains("NULLS") { "" } else { "NULLS LAST" };
+        let sql = format!("SELECT i FROM {rows} ORDER BY {call} OVER (ORDER BY i) {direction} {nulls}, i");
+        assert_eq!(mesh.lines(&sql).await, expected, "{sql}");
+    }
+}

@@ -10,7 +10,7 @@
 //! Here the filter doubles with each projection. Two of DataFusion's rules make such copies: the one that pushes filters
 //! down, and the one that makes outer joins inner. [`BoundedInlining`] shows them only terms that stay small.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use datafusion::common::tree_node::Transformed;
@@ -24,6 +24,7 @@ use shoal_functions::count_nodes;
 
 use crate::analyzer::can_fail;
 use crate::barriers::split_at_barrier;
+use crate::columnless_terms::must_stay_above;
 
 /// A term may grow to this many columns and operators. Literals do not count, so a long `IN` list moves too.
 const NODES_MAX: usize = 500;
@@ -103,19 +104,22 @@ fn split_terms(top: &Filter) -> Option<(Expr, LogicalPlan)> {
         input = &filter.input;
     }
     let terms = filters.iter().rev().flat_map(|filter| split_conjunction(&filter.predicate));
-    if let LogicalPlan::Extension(extension) = input.as_ref()
-        && filters.iter().any(|filter| can_fail(&filter.predicate))
-    {
-        let blocked = extension.node.prevent_predicate_push_down_columns();
-        let must_stay = |term: &Expr| term.column_refs().iter().any(|column| blocked.contains(&column.name));
-        return split_with_guards(terms.map(|term| (term, must_stay(term))).collect(), input);
-    }
-    let definitions = definitions(input)?;
+    let blocked = match input.as_ref() {
+        LogicalPlan::Extension(extension) if filters.iter().any(|filter| can_fail(&filter.predicate)) => {
+            extension.node.prevent_predicate_push_down_columns()
+        }
+        _ => HashSet::new(),
+    };
+    let definitions = definitions(input).unwrap_or_default();
     let is_computed = |column: &&Column| {
         let definition = input.schema().maybe_index_of_column(column).and_then(|at| definitions.get(at));
         definition.is_some_and(|definition| count_nodes(definition) > 1)
     };
-    let must_stay = |term: &Expr| term.column_refs().iter().any(is_computed) && !stays_small(term, input);
+    let must_stay = |term: &Expr| {
+        must_stay_above(term, input)
+            || !blocked.is_empty() && term.column_refs().iter().any(|column| blocked.contains(&column.name))
+            || !definitions.is_empty() && term.column_refs().iter().any(is_computed) && !stays_small(term, input)
+    };
     split_with_guards(terms.map(|term| (term, must_stay(term))).collect(), input)
 }
 

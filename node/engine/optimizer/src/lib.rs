@@ -14,6 +14,7 @@
 //! | `analyzer` | corrects logical plans; see [`analyze`] |
 //! | `barriers` | keeps conditions away from rows that are gone; see [`BARRIER_COLUMN`] |
 //! | `bounded_inlining` | keeps filters from growing as they move down; see [`BoundedInlining`] |
+//! | `columnless_terms` | keeps constant conditions above totals |
 //! | `field_access` | plans `s.field` and `m[key]`; see [`FieldAccessPlanner`] |
 //! | `functional_dependencies` | removes false keys of aggregates; see [`CorrectDependencies`] |
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
@@ -35,6 +36,7 @@
 mod analyzer;
 mod barriers;
 mod bounded_inlining;
+mod columnless_terms;
 mod field_access;
 mod functional_dependencies;
 pub mod internals;

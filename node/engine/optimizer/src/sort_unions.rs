@@ -2,7 +2,8 @@
 //!
 //! DataFusion moves a sort into the inputs of a union, and derives the union's order from theirs. If two columns are
 //! equal in one input, that order may be named by the wrong one, and the plan fails its final check. The same
-//! happens above windows over a single row, whose columns count as constants for one rule and not for the next.
+//! happens above windows over a single row, whose columns count as constants for one rule and not for the next, and
+//! below a merge whose first key a filter has made constant.
 //!
 //! ```text
 //! before                                after
@@ -20,12 +21,13 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::execution_plan::ChildrenPropertiesMode;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::union::UnionExec;
-use datafusion::physical_plan::windows::BoundedWindowAggExec;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, ReplaceChildrenOptions};
 use shoal_arrow::walk::Walk;
 
-/// Sorts each input that is not known to have the order that its reader needs, in plans with a union or a window.
+/// Sorts each input that is not known to have the order that its reader needs, where DataFusion may lose it.
 #[derive(Debug)]
 pub struct SortUnions;
 
@@ -39,7 +41,11 @@ impl SortUnions {
 
 impl PhysicalOptimizerRule for SortUnions {
     fn optimize(&self, plan: Arc<dyn ExecutionPlan>, _: &ConfigOptions) -> Result<Arc<dyn ExecutionPlan>> {
-        if !plan.exists(|node| Ok(node.is::<UnionExec>() || node.is::<BoundedWindowAggExec>()))? {
+        let may_lose_order = |node: &Arc<dyn ExecutionPlan>| {
+            let is_window = node.is::<BoundedWindowAggExec>() || node.is::<WindowAggExec>();
+            Ok(is_window || node.is::<UnionExec>() || node.is::<SortPreservingMergeExec>())
+        };
+        if !plan.exists(may_lose_order)? {
             return Ok(plan);
         }
         plan.transform_up(sort_inputs).data()
