@@ -4,7 +4,6 @@
 //! those ends, the latest opening up to each row, and the end of each session.
 
 use datafusion::common::{Result, ScalarValue};
-use datafusion::functions_aggregate::min_max::max_udaf;
 use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{Expr, WindowFrame, WindowFrameBound, WindowFrameUnits, when};
 use shoal_spark_functions::{refusal, session_between};
@@ -49,7 +48,7 @@ impl Resolver<'_> {
 }
 
 fn latest(time: Expr, partition: &[Expr], order: Option<&Expr>, frame: WindowFrame) -> Expr {
-    let mut call = WindowFunction::new(max_udaf(), vec![time]);
+    let mut call = WindowFunction::new(shoal_optimizer::max(), vec![time]);
     call.params.partition_by = partition.to_vec();
     call.params.order_by = Vec::from_iter(order.map(|key| key.clone().sort(true, true)));
     call.params.window_frame = frame;
