@@ -3,6 +3,7 @@ mod answers;
 mod asking;
 mod clocks;
 mod collecting;
+mod collecting_in_churn;
 mod collecting_now;
 mod copies;
 mod costs;

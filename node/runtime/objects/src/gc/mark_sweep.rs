@@ -3,7 +3,8 @@
 //! Each peer asks every member, including itself, which of its chunks are listed by an
 //! object or version there (even one that is accepted and not committed), or are in
 //! use. That is a *round*. It counts only if all members answer to the end under one
-//! settled layout.
+//! settled layout. They need not be there at the same time: a round waits for each
+//! absent member, and keeps the answers of the others.
 //!
 //! A chunk is deleted when two rounds, a grace period apart, have not found it, and
 //! nobody wrote or claimed it in between. An upload claims its chunks less than half a
@@ -14,7 +15,7 @@
 //! The state is in memory, and times are monotonic: a restart begins anew, and setting
 //! the clock does nothing. See `docs/design/gc.md`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,6 +35,9 @@ const PAGE: usize = 1_000;
 /// Members asked at once.
 pub(super) const ASKED_AT_ONCE: usize = 8;
 
+/// Calls to a member that may fail in one round, although the member seems reachable.
+const FAILURES_MAX: u32 = 5;
+
 impl Gc {
     /// Runs rounds for as long as the peer lives.
     pub async fn run(self: Arc<Self>) {
@@ -43,7 +47,7 @@ impl Gc {
     async fn run_rounds(&self) {
         let mut beside = None;
         loop {
-            let layout = self.layouts.next_stable_round().await;
+            let layout = self.layouts.next_round().await;
             let collected = self.mark_and_sweep(&layout, &mut beside).await;
             stability::log(collected, "deleted unreferenced chunks", "garbage collection round incomplete");
         }
@@ -55,19 +59,10 @@ impl Gc {
     async fn mark_and_sweep(&self, layout: &ClusterMap, after_beside: &mut Option<ChunkId>) -> Result<usize> {
         let began = self.ports.clock.now();
         let (beside, next) = self.chunks_not_owned(layout, *after_beside).await?;
-        let mut members: Vec<PeerId> = layout.everyone();
-        if self.has_injected(InjectedBug::CollectsUnasked) {
-            members.retain(|member| *member == self.me);
-        }
-        let mut found: BTreeSet<u64> = BTreeSet::new();
-        let asked = stream::iter(members).map(|member| self.references_of(member, layout.id(), &beside));
-        let mut asked = asked.buffer_unordered(ASKED_AT_ONCE);
-        while let Some(answer) = asked.next().await {
-            found.extend(answer?);
-        }
+        let mut found = self.references_of_all(layout, &beside).await?;
         // A guest that misses all rounds of a grace period loses what it holds.
         found.extend(self.held_by_guests(Duration::ZERO).await.chunks);
-        if self.layouts.stable_layout().is_none_or(|now| now.id() != layout.id()) {
+        if !self.layouts.is_settled(layout) {
             return Err(self.not_ready("members come or go"));
         }
         *after_beside = next;
@@ -93,6 +88,40 @@ impl Gc {
                 self.chunks.delete(going).await?;
             }
         }
+    }
+
+    /// The references that all members report. It waits for absent members for as long as the layout stays.
+    async fn references_of_all(&self, layout: &ClusterMap, beside: &BTreeSet<ChunkId>) -> Result<BTreeSet<u64>> {
+        let members = if self.has_injected(InjectedBug::CollectsUnasked) { vec![self.me] } else { layout.everyone() };
+        // The members that have not answered yet, each with the number of its failed calls.
+        let mut pending: BTreeMap<PeerId, u32> = members.into_iter().map(|member| (member, 0)).collect();
+        let mut found = BTreeSet::new();
+        while self.layouts.is_settled(layout) {
+            let absent = self.unavailable_members(layout).peers;
+            let present: Vec<PeerId> = pending.keys().copied().filter(|member| !absent.contains(member)).collect();
+            let ask = |member| async move { (member, self.references_of(member, layout.id(), beside).await) };
+            let mut answers = stream::iter(present).map(ask).buffer_unordered(ASKED_AT_ONCE);
+            while let Some((member, answer)) = answers.next().await {
+                match answer {
+                    Ok(chunks) => {
+                        pending.remove(&member);
+                        found.extend(chunks);
+                    }
+                    Err(error) => {
+                        let failures = pending.entry(member).or_default();
+                        *failures += 1;
+                        if *failures == FAILURES_MAX {
+                            return Err(error);
+                        }
+                    }
+                }
+            }
+            if pending.is_empty() {
+                return Ok(found);
+            }
+            self.layouts.pause_round().await;
+        }
+        Err(self.not_ready("members come or go"))
     }
 
     pub(super) async fn chunk_page(&self, after: Option<ChunkId>) -> Result<Vec<ChunkId>> {

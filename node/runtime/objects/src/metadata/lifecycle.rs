@@ -1,6 +1,6 @@
 //! Deletes old versions when their bucket's time is over.
 //!
-//! The first acceptor of a name does it, while all members are reachable. It uses the mesh time.
+//! The first acceptor of a name does it. It uses the mesh time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ impl Metadata {
     /// Deletes expired versions for as long as the peer lives.
     pub async fn run_lifecycle(self: Arc<Self>) {
         loop {
-            let layout = self.layouts.next_stable_round().await;
+            let layout = self.layouts.next_round().await;
             let removed = self.expire_versions(&layout).await;
             stability::log(removed, "deleted expired versions", "not all versions could be checked for expiry");
         }

@@ -8,16 +8,17 @@
 //!   under this very layout, and
 //! - it is older than `grace`, so that no earlier operation is still running.
 //!
-//! All members must be reachable. Each acceptor checks the layout again when it
-//! deletes, so a layout that changes meanwhile does no harm. `shoal_register` proves
-//! why this is safe among the acceptors.
+//! Each member confirms its cleanup once per layout. After that, only the acceptors of
+//! a tombstone must be reachable. Each of them checks the layout again when it deletes,
+//! so a layout that changes meanwhile does no harm. `shoal_register` proves why this is
+//! safe among the acceptors.
 //!
-//! Cost: a walk through all registers here every quarter of a grace period, a call to
-//! each member if there is anything to delete, and two calls to each acceptor for each
-//! tombstone.
+//! Cost: a walk through all registers here every quarter of a grace period, and two
+//! calls to each acceptor for each tombstone.
 
 mod ages;
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -29,8 +30,8 @@ use shoal_cluster::consensus::register_scan;
 use shoal_cluster::layout::stability;
 use shoal_register::merkle::hash_of;
 use shoal_types::{
-    Ballot, Error, LayoutId, NameValue, RegisterEntry, RegisterKey, RegisterOp, RegisterReply, Request, Response,
-    Result, wire,
+    Ballot, Error, LayoutId, NameValue, PeerId, RegisterEntry, RegisterKey, RegisterOp, RegisterReply, Request,
+    Response, Result, wire,
 };
 
 use self::ages::TombstoneAges;
@@ -57,9 +58,17 @@ impl CleanupStatus {
     }
 }
 
-/// What a round has deleted so far.
+/// The members that have confirmed their cleanup under a layout. A confirmation stays true while the layout is in
+/// force, because no proposer sends a register to a member that is not its acceptor.
 #[derive(Default)]
-struct Deletions {
+struct CleanMembers {
+    layout: Option<LayoutId>,
+    members: BTreeSet<PeerId>,
+}
+
+/// What a round has deleted so far.
+struct Deletions<'a> {
+    clean: &'a mut CleanMembers,
     /// Whether all members have cleaned up. They are asked when the first tombstone is due.
     is_allowed: Option<bool>,
     count: usize,
@@ -69,22 +78,28 @@ struct Deletions {
 impl Metadata {
     /// Deletes tombstones for as long as the peer lives.
     pub async fn run_tombstone_gc(self: Arc<Self>) {
-        let mut ages = TombstoneAges::default();
+        let (mut ages, mut clean) = (TombstoneAges::default(), CleanMembers::default());
         loop {
-            let layout = self.layouts.next_stable_round().await;
-            let forgotten = self.remove_tombstones(&layout, &mut ages).await;
+            let layout = self.layouts.next_round().await;
+            let forgotten = self.remove_tombstones(&layout, &mut ages, &mut clean).await;
             stability::log(forgotten, "deleted tombstones", "not all tombstones could be deleted");
         }
     }
 
     /// Scans all registers here. Deletes those that this peer is no acceptor of, and the tombstones that are due.
     /// Returns the number of the latter.
-    async fn remove_tombstones(&self, layout: &ClusterMap, ages: &mut TombstoneAges) -> Result<usize> {
+    async fn remove_tombstones(
+        &self,
+        layout: &ClusterMap,
+        ages: &mut TombstoneAges,
+        clean: &mut CleanMembers,
+    ) -> Result<usize> {
         let (now, grace) = (self.ports.clock.now(), self.config.timing.grace);
         // The acceptors take turns, so that mostly one of them deletes a tombstone.
         let age_min = |rank: u32| grace + grace / stability::ROUNDS * rank;
         let mut scan = ages.scan(now.saturating_sub(age_min(layout.register_owners() as u32)));
-        let (mut from, mut deletions) = (Some(register_scan::FIRST), Deletions::default());
+        let mut deletions = Deletions { clean, is_allowed: None, count: 0, failure: None };
+        let mut from = Some(register_scan::FIRST);
         while let Some(begin) = from {
             let (page, next) = self.consensus.scan_registers(begin).await?;
             let (mut due, elsewhere): (Vec<_>, Vec<_>) = page
@@ -104,19 +119,22 @@ impl Metadata {
     }
 
     /// Deletes tombstones on all their acceptors, once all members have cleaned up.
-    async fn forget_tombstones(&self, layout: &ClusterMap, due: Vec<RegisterEntry>, deletions: &mut Deletions) {
+    async fn forget_tombstones(&self, layout: &ClusterMap, mut due: Vec<RegisterEntry>, deletions: &mut Deletions<'_>) {
         if due.is_empty() {
             return;
         }
         if deletions.is_allowed.is_none() {
             if !self.has_injected(InjectedBug::ForgetsUnasked) {
-                deletions.failure = self.require_clean(layout).await.err();
+                deletions.failure = self.require_clean(layout, deletions.clean).await.err();
             }
             deletions.is_allowed = Some(deletions.failure.is_none());
         }
         if deletions.is_allowed == Some(false) {
             return;
         }
+        let absent = self.unavailable_members(layout).peers;
+        let is_reachable = |name: &str| layout.acceptors(name).current.iter().all(|peer| !absent.contains(peer));
+        due.retain(|entry| absent.is_empty() || entry.key.placed_by().is_some_and(is_reachable));
         let mut ends = stream::iter(due)
             .map(|entry| async move { self.forget_tombstone(layout, &entry.key, entry.accepted).await })
             .buffer_unordered(AT_ONCE);
@@ -143,18 +161,25 @@ impl Metadata {
         gone.try_for_each(|_| std::future::ready(Ok(()))).await
     }
 
-    /// An error unless all members have cleaned up.
-    async fn require_clean(&self, layout: &ClusterMap) -> Result<()> {
-        let asked = stream::iter(layout.everyone()).map(|peer| async move {
+    /// An error unless all members have cleaned up. It asks those that have not confirmed that yet.
+    async fn require_clean(&self, layout: &ClusterMap, clean: &mut CleanMembers) -> Result<()> {
+        if clean.layout != Some(layout.id()) {
+            *clean = CleanMembers { layout: Some(layout.id()), members: BTreeSet::new() };
+        }
+        let mut unconfirmed = layout.everyone();
+        unconfirmed.retain(|peer| !clean.members.contains(peer));
+        let asked = stream::iter(unconfirmed).map(|peer| async move {
             match self.call(peer, Request::CleanupStatus(layout.id())).await? {
-                Response::CleanupStatus(true) => Ok(()),
+                Response::CleanupStatus(true) => Ok(peer),
                 Response::CleanupStatus(false) => {
                     Err(Error::NotReady { peer, why: "it has registers that others keep".into() })
                 }
                 _ => Err(self.unexpected("its cleanup status")),
             }
         });
-        asked.buffer_unordered(ASKED_AT_ONCE).try_for_each(|()| std::future::ready(Ok(()))).await
+        let answers: Vec<Result<PeerId>> = asked.buffer_unordered(ASKED_AT_ONCE).collect().await;
+        clean.members.extend(answers.iter().flatten());
+        answers.into_iter().try_for_each(|answer| answer.map(drop))
     }
 
     /// Deletes a tombstone that all acceptors have accepted at this ballot; returns

@@ -2,10 +2,13 @@
 //!
 //! Such replicas remain after this peer replaced an unreachable owner, or after its
 //! share of the layout shrank. They are deleted once every owner has confirmed its own
-//! copy twice, while the cluster is stable.
+//! copy twice, under a settled layout. Other members may be away.
 //!
 //! Between the two questions this peer reports that it has no copy, so that nobody
 //! counts on it. A write that arrives meanwhile keeps the copy.
+//!
+//! The second question is a claim. An owner that missed the put may otherwise delete
+//! its copy as garbage, by answers that it collected before the put.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,6 +25,14 @@ use crate::repair::Repair;
 /// Chunks looked at in one step.
 const PAGE: usize = 1_000;
 
+/// How owners are asked for their copies.
+#[derive(Clone, Copy)]
+enum Question {
+    Has,
+    /// Also protects the copy from garbage collection for a grace period.
+    Claim,
+}
+
 impl Repair {
     /// Looks for surplus replicas for as long as the peer lives.
     pub async fn run_surplus_removal(self: Arc<Self>) {
@@ -30,25 +41,28 @@ impl Repair {
         let mut before = None;
         loop {
             self.ports.clock.sleep(self.config.timing.repair_interval).await;
+            let Some(layout) = self.layouts.settled_layout() else {
+                before = None;
+                continue;
+            };
             // A replica that stands in for a sick disk is no surplus.
-            let layout = self.layouts.stable_layout().filter(|layout| self.unwritable_members(layout).is_empty());
-            let now = layout.as_ref().map(|layout| layout.id());
+            let absent = self.unwritable_members(&layout).peers;
             // After a change repair comes first; and members that were unreachable may
             // be so again.
-            if let Some(layout) = layout.filter(|_| before == now) {
+            let earlier = before.replace((layout.id(), absent.clone()));
+            if let Some((_, absent_earlier)) = earlier.filter(|(earlier, _)| *earlier == layout.id()) {
                 stability::log(
-                    self.remove_surplus(&layout).await,
+                    self.remove_surplus(&layout, &(&absent | &absent_earlier)).await,
                     "deleted surplus copies",
                     "not all surplus copies could be deleted",
                 );
                 self.chunks.guard.unmark_all();
             }
-            before = now;
         }
     }
 
-    /// Looks at all copies here; returns how many were deleted.
-    async fn remove_surplus(self: &Arc<Self>, layout: &ClusterMap) -> Result<usize> {
+    /// Looks at all copies here, except those with an `absent` owner; returns how many were deleted.
+    async fn remove_surplus(self: &Arc<Self>, layout: &ClusterMap, absent: &BTreeSet<PeerId>) -> Result<usize> {
         let (mut after, mut count) = (None, 0);
         loop {
             let store = self.ports.store.clone();
@@ -58,11 +72,14 @@ impl Repair {
             };
             after = Some(last);
             let surplus = page.into_iter().filter(|(chunk, copies)| !layout.is_owner_of(self.me, *chunk, *copies));
-            let surplus = surplus.collect();
-            let surplus = self.kept_by_all_owners(layout, surplus).await?;
+            let has_all_owners = |(chunk, copies): &(ChunkId, ReplicationFactor)| {
+                layout.owners_of(*chunk, *copies).current.iter().all(|owner| !absent.contains(owner))
+            };
+            let surplus = surplus.filter(has_all_owners).collect();
+            let surplus = self.kept_by_all_owners(layout, surplus, Question::Has).await?;
             self.chunks.guard.mark_for_deletion(surplus.iter().map(|(chunk, _)| *chunk));
-            let surplus = BTreeMap::from_iter(self.kept_by_all_owners(layout, surplus).await?);
-            if self.layouts.stable_layout().is_none_or(|now| now.id() != layout.id()) {
+            let surplus = BTreeMap::from_iter(self.kept_by_all_owners(layout, surplus, Question::Claim).await?);
+            if !self.layouts.is_settled(layout) {
                 return Ok(count);
             }
             let going = self.chunks.guard.start_deletion(surplus.keys().copied().collect());
@@ -104,20 +121,25 @@ impl Repair {
         &self,
         layout: &ClusterMap,
         mut chunks: Vec<(ChunkId, ReplicationFactor)>,
+        question: Question,
     ) -> Result<Vec<(ChunkId, ReplicationFactor)>> {
         if self.has_injected(InjectedBug::ShedsUnasked) {
             return Ok(chunks);
         }
-        let mut asked: BTreeMap<PeerId, Vec<ChunkId>> = BTreeMap::new();
+        let mut asked: BTreeMap<(PeerId, u8), Vec<ChunkId>> = BTreeMap::new();
         for (chunk, copies) in &chunks {
             for owner in layout.owners_of(*chunk, *copies).current {
-                asked.entry(owner).or_default().push(*chunk);
+                asked.entry((owner, u8::from(*copies))).or_default().push(*chunk);
             }
         }
         let mut missing = BTreeSet::new();
-        for (owner, chunks) in asked {
+        for ((owner, copies), chunks) in asked {
             for asked in chunks.chunks(rpc::HAS_MAX) {
-                match self.call(owner, Request::ChunkHas { chunks: asked.to_vec() }).await? {
+                let request = match question {
+                    Question::Has => Request::ChunkHas { chunks: asked.to_vec() },
+                    Question::Claim => Request::RenewChunkLease { chunks: asked.to_vec(), copies: copies.into() },
+                };
+                match self.call(owner, request).await? {
                     Response::Has(has) if has.len() == asked.len() => {
                         missing.extend(asked.iter().zip(has).filter(|(_, has)| !has).map(|(chunk, _)| *chunk));
                     }

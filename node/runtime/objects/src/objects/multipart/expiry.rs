@@ -18,11 +18,11 @@ const IDLE_MS_MAX: u64 = 7 * 24 * 3_600_000;
 const PAUSE: Duration = Duration::from_secs(20 * 60);
 
 impl Objects {
-    /// Runs rounds for as long as the peer lives. One member does the work, while all are reachable.
+    /// Runs rounds for as long as the peer lives. One member does the work.
     pub async fn run_upload_expiry(self: Arc<Self>) {
         loop {
             self.ports.clock.sleep(PAUSE).await;
-            let layout = self.metadata.layouts.next_stable_round().await;
+            let layout = self.metadata.layouts.next_round().await;
             if layout.acceptors(UPLOADS).current.first() == Some(&self.me) {
                 let expired = async { self.expire_uploads(self.checked_expiry_ms().await?).await };
                 stability::log(
