@@ -20,6 +20,7 @@ mod group_commit;
 mod journal;
 mod key;
 mod log;
+mod overlay;
 mod patch;
 
 use std::collections::BTreeMap;

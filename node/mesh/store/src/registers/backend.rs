@@ -1,5 +1,5 @@
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::{fmt, io};
 
 use redb::StorageBackend;
@@ -10,6 +10,8 @@ pub(super) struct Backend {
     pub(super) file: Box<dyn DiskFile>,
     /// Set once a sync failed: what is durable is unknown from then on.
     pub(super) sync_failed: Arc<AtomicBool>,
+    /// Follows the length of the file.
+    pub(super) file_bytes: Arc<AtomicU64>,
 }
 
 impl fmt::Debug for Backend {
@@ -28,7 +30,7 @@ impl StorageBackend for Backend {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.set_len(len)
+        self.file.set_len(len).inspect(|()| self.file_bytes.store(len, Ordering::Relaxed))
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -2,7 +2,7 @@ use std::io::ErrorKind;
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use bytes::Bytes;
 use redb::{Durability, ReadableDatabase, TableDefinition};
@@ -11,12 +11,22 @@ use shoal_types::{Error, Result};
 
 use super::backend::Backend;
 use super::group_commit::Rows;
+use super::overlay::Overlay;
 use crate::health::{Health, is_full};
 
 pub(super) const FILE: &str = "registers.redb";
 
 /// The database while it is being made: a half-made one never has the name of a whole one.
 const NEW_FILE: &str = "registers.new";
+
+/// An empty file that exists after a verification has failed. The next start then verifies before it serves.
+const SUSPECT_FILE: &str = "registers.suspect";
+
+/// From this length on, the file is verified after the start, so that a start takes no longer with more names.
+const LARGE_BYTES: u64 = 64 << 20;
+
+/// The page cache of a verification, which reads each page once.
+const VERIFICATION_CACHE_BYTES: usize = 1 << 20;
 
 /// The version of keys and values that this build writes. It reads those
 /// before, too, and makes this of them: 1 had no logs and no promises apart, 2
@@ -90,12 +100,26 @@ pub(super) struct Database {
     sync_failed: Arc<AtomicBool>,
     /// By how much rows have shrunk since the last compaction. It is unknown at the start.
     freed_bytes: AtomicU64,
+    file_bytes: Arc<AtomicU64>,
+    /// Whether [`Database::verify`] still has to check the pages.
+    is_unverified: AtomicBool,
+    /// Why the verification has failed.
+    damage: OnceLock<Error>,
+}
+
+/// When the checksums of all pages are verified.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verification {
+    AtOpen,
+    Later,
 }
 
 impl Database {
     pub(super) fn open(disk: Arc<dyn Disk>, health: Arc<Health>, cache_bytes: u64) -> Result<Self> {
         let (open, freed_bytes) = (RwLock::new(None), AtomicU64::new(COMPACTED_BYTES_MIN));
-        let database = Self { disk, health, cache_bytes, open, sync_failed: Arc::default(), freed_bytes };
+        let (sync_failed, file_bytes, is_unverified, damage) = Default::default();
+        let database =
+            Self { disk, health, cache_bytes, open, sync_failed, freed_bytes, file_bytes, is_unverified, damage };
         let complain = |error| database.health.error("cannot open the registers", &error);
         let names = database.disk.list("").map_err(complain)?;
         if !names.iter().any(|name| name == FILE) {
@@ -106,10 +130,18 @@ impl Database {
             database.disk.rename(NEW_FILE, FILE).map_err(complain)?;
             database.disk.sync_dir("").map_err(complain)?;
         }
-        if database.disk.open(FILE, false).and_then(|file| file.is_empty()).map_err(complain)? {
+        let file_bytes = database.disk.open(FILE, false).and_then(|file| file.len()).map_err(complain)?;
+        if file_bytes == 0 {
             return Err(damaged(FILE, "the file is empty"));
         }
-        let redb = database.load(FILE, false).map_err(|error| database.refusal(error))?;
+        database.file_bytes.store(file_bytes, Ordering::Relaxed);
+        let is_suspect = names.iter().any(|name| name == SUSPECT_FILE);
+        let verification = if database.is_large() && !is_suspect { Verification::Later } else { Verification::AtOpen };
+        let redb = database.load(FILE, false, verification).map_err(|error| database.refusal(error))?;
+        database.is_unverified.store(verification == Verification::Later, Ordering::Relaxed);
+        if is_suspect {
+            database.disk.remove(SUSPECT_FILE).map_err(complain)?;
+        }
         match format_of(&redb) {
             Ok(Some(FORMAT)) => {}
             Ok(Some(FORMAT_FIRST..FORMAT)) => fill(&redb).map_err(|error| database.refusal(error))?,
@@ -119,6 +151,48 @@ impl Database {
         }
         *database.open.write().unwrap_or_else(PoisonError::into_inner) = Some(redb);
         Ok(database)
+    }
+
+    pub(super) fn is_unverified(&self) -> bool {
+        self.is_unverified.load(Ordering::Relaxed)
+    }
+
+    /// Verifies the checksums of all pages, unless that was done. Reads continue, and no commit may run meanwhile.
+    /// If a page is damaged, the database refuses all further calls.
+    pub(super) fn verify(&self) -> Result<()> {
+        if !self.is_unverified() {
+            return Ok(());
+        }
+        // The lock keeps the database from being opened again, which would change the file.
+        let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
+        let verified = guarded(|| {
+            let overlay = Overlay::new(self.disk.open(FILE, false)?)?;
+            let mut builder = redb::Builder::new();
+            builder.set_cache_size(VERIFICATION_CACHE_BYTES).set_check_integrity_on_open(true);
+            Ok(builder.create_with_backend(overlay).map(drop)?)
+        });
+        drop(open);
+        match verified {
+            Ok(()) => {}
+            // The next checkpoint tries again.
+            Err(redb::Error::Io(io)) if !is_damage(&io) => {
+                return Err(self.health.error("cannot verify the registers", &io));
+            }
+            Err(error) => self.note_damage(&error),
+        }
+        self.is_unverified.store(false, Ordering::Relaxed);
+        self.trustworthy()
+    }
+
+    fn note_damage(&self, error: &redb::Error) {
+        self.damage.get_or_init(|| self.health.fail(&format!("the registers in {FILE} are damaged"), error));
+        if let Err(error) = self.disk.open(SUSPECT_FILE, true).and_then(|_| self.disk.sync_dir("")) {
+            tracing::warn!(%error, "could not mark the registers as suspect");
+        }
+    }
+
+    fn is_large(&self) -> bool {
+        self.file_bytes.load(Ordering::Relaxed) >= LARGE_BYTES
     }
 
     pub(super) fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>> {
@@ -169,7 +243,9 @@ impl Database {
     /// must start on a full one, so that objects can be removed.
     pub(super) fn checkpoint_below_the_reserve(&self, rows: &Rows, generation: u64) -> Result<()> {
         self.with(|redb| {
-            let commit = begin(redb)?;
+            let mut commit = begin(redb)?;
+            // The saved state of the allocator spares the next start a walk through all pages.
+            commit.set_quick_repair(self.is_large());
             for table in Table::ALL {
                 let mut rows = rows.iter().filter(|((of, _), _)| *of == table).peekable();
                 if rows.peek().is_some() {
@@ -216,7 +292,7 @@ impl Database {
             let mut closed = self.open.write().unwrap_or_else(PoisonError::into_inner);
             // Others may have been faster.
             if closed.is_none() {
-                *closed = Some(self.load(FILE, false).map_err(|error| self.failure(&error))?);
+                *closed = Some(self.load(FILE, false, Verification::AtOpen).map_err(|error| self.failure(&error))?);
             }
             drop(closed);
             open = self.open.read().unwrap_or_else(PoisonError::into_inner);
@@ -241,8 +317,11 @@ impl Database {
         self.health.fail("the registers could not be synced", error)
     }
 
-    /// An error once a sync has failed.
+    /// An error once a sync or the verification has failed.
     pub(super) fn trustworthy(&self) -> Result<()> {
+        if let Some(damage) = self.damage.get() {
+            return Err(damage.clone());
+        }
         if self.sync_failed.load(Ordering::Acquire) {
             return Err(self.health.failure("the registers could not be synced".into()));
         }
@@ -262,9 +341,7 @@ impl Database {
     /// Why the database cannot be opened.
     fn refusal(&self, error: redb::Error) -> Error {
         match error {
-            redb::Error::Io(io) if !matches!(io.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) => {
-                self.health.error("cannot open the registers", &io)
-            }
+            redb::Error::Io(io) if !is_damage(&io) => self.health.error("cannot open the registers", &io),
             redb::Error::UpgradeRequired(version) => foreign(&format!("redb file format {version}")),
             error => damaged(FILE, &error.to_string()),
         }
@@ -272,17 +349,17 @@ impl Database {
 
     /// Makes an empty database under the name of a new one.
     fn make(&self) -> Result<(), redb::Error> {
-        fill(&self.load(NEW_FILE, true)?)
+        fill(&self.load(NEW_FILE, true, Verification::AtOpen)?)
     }
 
-    fn load(&self, path: &str, create: bool) -> Result<redb::Database, redb::Error> {
+    fn load(&self, path: &str, create: bool, verification: Verification) -> Result<redb::Database, redb::Error> {
         let file = self.disk.open(path, create)?;
-        let backend = Backend { file, sync_failed: self.sync_failed.clone() };
+        let backend = Backend { file, sync_failed: self.sync_failed.clone(), file_bytes: self.file_bytes.clone() };
         guarded(|| {
             let redb = redb::Builder::new()
                 .set_cache_size(usize::try_from(self.cache_bytes).unwrap_or(usize::MAX))
                 // Bits that rotted are found here, and not by a panic later.
-                .set_check_integrity_on_open(true)
+                .set_check_integrity_on_open(verification == Verification::AtOpen)
                 .create_with_backend(backend)?;
             Ok(redb)
         })
@@ -326,6 +403,11 @@ fn format_of(redb: &redb::Database) -> Result<Option<u32>, redb::Error> {
 fn guarded<T>(work: impl FnOnce() -> Result<T, redb::Error>) -> Result<T, redb::Error> {
     catch_unwind(AssertUnwindSafe(work))
         .unwrap_or_else(|_| Err(redb::Error::Corrupted("its pages contradict each other".into())))
+}
+
+/// Whether an error is about the content of the file, and not about access to it.
+fn is_damage(error: &std::io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
 }
 
 pub(super) fn damaged(file: &str, why: &str) -> Error {

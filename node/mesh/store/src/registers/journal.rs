@@ -147,12 +147,14 @@ impl Journal {
 
     /// Whether a checkpoint is due.
     pub(super) fn is_due(&self) -> bool {
-        self.is_due.load(Ordering::Relaxed)
+        self.is_due.load(Ordering::Relaxed) || self.database.is_unverified()
     }
 
     /// Moves the rows of a log that is long enough to the database. Writes continue meanwhile.
     ///
     /// A log with patches counts at any length: 0.3.0 cannot read it, so a peer that stops leaves none.
+    ///
+    /// The first checkpoint of a large database also verifies it.
     pub(super) fn checkpoint(&self) -> Result<()> {
         let _one = lock(&self.checkpointer);
         let has_patches = lock(&self.writer).has_patches;
@@ -177,6 +179,7 @@ impl Journal {
 
     /// The caller holds `checkpointer`. On `Ok` the database has all rows of the spare log.
     fn checkpoint_if_at_least(&self, log_bytes: u64) -> Result<()> {
+        self.database.verify()?;
         self.rotate(log_bytes)?;
         let checkpointing = self.fresh.read().unwrap_or_else(PoisonError::into_inner).checkpointing.clone();
         if let Some((generation, rows)) = checkpointing {

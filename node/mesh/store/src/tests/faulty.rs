@@ -30,6 +30,7 @@ pub(super) struct Switches {
     pub(super) free_bytes: AtomicU64,
     pub(super) syncs: AtomicU64,
     pub(super) chunks_opened: AtomicU64,
+    pub(super) read_bytes: AtomicU64,
 }
 
 impl Faulty {
@@ -99,6 +100,7 @@ impl DiskFile for FaultyFile {
         if on(&self.switches.medium_fails) {
             return Err(io::Error::from_raw_os_error(crate::file_system::MEDIUM_ERRORS[0]));
         }
+        self.switches.read_bytes.fetch_add(buffer.len() as u64, Ordering::Relaxed);
         self.file.read_at(offset, buffer)
     }
 

@@ -1,13 +1,14 @@
-//! A start opens only the chunks that are new since the last clean stop.
+//! A start opens only the chunks that are new since the last clean stop, and reads few registers.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use shoal_ports::Store;
+use shoal_types::{Error, RegisterEntry};
 
 use super::faulty::Faulty;
-use super::{chunk, config};
+use super::{chunk, config, entry};
 use crate::{LocalDisk, LocalStore};
 
 /// Returns the store, and the number of chunks that its start has opened.
@@ -63,4 +64,45 @@ fn the_saved_length_of_a_truncated_copy_does_not_outlive_its_repair() {
     start(dir.path()).0.prepare_next_start();
     put(&start(dir.path()).0, 0..1);
     assert_eq!(check_start(dir.path(), 0..1), 1);
+}
+
+#[test]
+fn a_large_database_is_verified_after_the_start_and_damage_stops_the_next_start() {
+    const VALUE_BYTES: usize = 1_000_000;
+    let large = |n: u8| RegisterEntry { value: Some(vec![n; VALUE_BYTES].into()), ..entry(&format!("b/{n}"), 1) };
+    let (dir, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (store, _) = start(dir.path());
+    for n in 1..=70 {
+        store.register_put(&[large(n).into()]).unwrap();
+        store.register_checkpoint().unwrap();
+    }
+    // A copy of the open files is what a crash leaves.
+    for name in ["registers.redb", "registers.0.log", "registers.1.log"] {
+        std::fs::copy(dir.path().join(name), crashed.path().join(name)).unwrap();
+    }
+    drop(store);
+    for dir in [&dir, &crashed] {
+        let disk = Faulty::new(Arc::new(LocalDisk::open(dir.path()).unwrap()));
+        let switches = disk.switches.clone();
+        let read_values = || switches.read_bytes.load(Ordering::Relaxed) as usize / VALUE_BYTES;
+        let store = LocalStore::open(Arc::new(disk), config()).unwrap();
+        assert!(read_values() < 10 && store.register_needs_checkpoint(), "{} MB were read", read_values());
+        store.register_checkpoint().unwrap();
+        assert!(read_values() >= 70 && !store.register_needs_checkpoint());
+        store.register_put(&[entry("b/later", 1).into()]).unwrap();
+        assert_eq!(store.register_get(&large(33).key).unwrap(), Some(large(33)));
+    }
+
+    let file = dir.path().join("registers.redb");
+    let mut content = std::fs::read(&file).unwrap();
+    let page = content.chunks_mut(4096).find(|page| **page == [33; 4096]).unwrap();
+    page[0] ^= 1;
+    std::fs::write(&file, content).unwrap();
+    let (store, _) = start(dir.path());
+    assert!(matches!(store.register_checkpoint(), Err(Error::DiskFailed { .. })));
+    assert!(matches!(store.register_get(&large(33).key), Err(Error::DiskFailed { .. })));
+    assert!(matches!(store.register_put(&[entry("b/later", 2).into()]), Err(Error::DiskFailed { .. })));
+    drop(store);
+    let reopened = LocalStore::open(Arc::new(LocalDisk::open(dir.path()).unwrap()), config());
+    assert!(matches!(reopened, Err(Error::Invalid { .. })));
 }
