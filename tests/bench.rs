@@ -37,6 +37,20 @@ fn rust_tasks_are_measured_beside_rayon_with_the_same_counts() {
 }
 
 #[test]
+fn the_store_is_measured_at_each_number_of_objects() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = "bench store --objects 200,50 --memory 512MiB --seconds 1 --jobs 2 --json --dir";
+    let args: Vec<&str> = args.split(' ').chain(dir.path().to_str()).collect();
+    let text = said(&args, alone(dir.path(), &args, None));
+    let rows: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert_eq!(rows.iter().map(|row| row["objects"].as_u64().unwrap()).collect::<Vec<_>>(), [50, 200]);
+    for row in &rows {
+        check_above_zero(row, &["fill_puts_per_second", "resident_bytes", "restart_seconds"]);
+        ["small_put", "small_get"].into_iter().for_each(|pace| check_pace(&row[pace]));
+    }
+}
+
+#[test]
 #[ignore = "slow: nine meshes"]
 fn the_store_is_told_in_figures_beside_those_of_the_machine() {
     let dir = tempfile::tempdir().unwrap();

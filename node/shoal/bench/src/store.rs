@@ -1,3 +1,4 @@
+mod growth;
 mod large;
 mod list_names;
 mod machine;
@@ -35,6 +36,7 @@ const REPLICAS_MOST: u16 = 3;
   shoal bench store --dir /mnt/disk --bytes 8GiB --peers 1,3,4 --json
   shoal bench store --bytes 64MiB --seconds 1 --names 1000
   shoal bench store --sync on    only as it is for users
+  shoal bench store --objects 200000,2000000 --memory 1GiB
 
 The machine is measured first: files of 16 MiB copied, each synced, as a put must; the same files read, out of \
 the page cache; hashes on one core; a TCP stream over loopback; 4 KiB written and synced again and again. \
@@ -53,7 +55,11 @@ meshes show what syncs cost: their peers acknowledge a write before it is on dis
 
 With more than 3 peers one is killed at the end, and the time until everything has 3 copies again is measured. The \
 first half of the repair runs without load. During the second half small objects are put and got, and their p99 \
-latency is shown as a ratio to that after the repair.")]
+latency is shown as a ratio to that after the repair.
+
+With --objects, the command only measures how three peers with three replicas cope with many objects of 1 KiB. It \
+fills one mesh up to each number in turn, in random order of names. It then measures puts, gets of random objects, \
+memory, and the time until a restarted peer answers a get. The files stay in the page cache if they fit.")]
 pub(super) struct StoreArgs {
     /// The disk to measure: a temporary directory is made in DIR [default: the system's temporary directory].
     #[arg(long, value_name = "DIR")]
@@ -85,7 +91,21 @@ pub(super) struct StoreArgs {
     #[arg(long, value_delimiter = ',', value_enum, default_value = "on,direct,off")]
     sync: Vec<SyncMode>,
 
-    /// One line for the machine, then one for each mesh.
+    /// Measure only how latency, memory and restarts grow with these numbers of objects. Each takes about 10 KB of disk.
+    #[arg(
+        long,
+        value_name = "COUNTS",
+        value_delimiter = ',',
+        value_parser = clap::value_parser!(u64).range(1..=100_000_000),
+        conflicts_with_all = ["bytes", "names", "peers", "sync"]
+    )]
+    objects: Vec<u64>,
+
+    /// The memory of each peer, with --objects [default: a third of the machine's].
+    #[arg(long, value_parser = units::parse_bytes, requires = "objects")]
+    memory: Option<u64>,
+
+    /// One line for the machine, then one for each mesh. With --objects, one line for each number.
     #[arg(long)]
     json: bool,
 }
@@ -107,6 +127,10 @@ impl StoreArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let objects = usize::try_from(self.bytes / OBJECT_BYTES).unwrap_or(usize::MAX).max(1);
         let load = Load { time: Duration::from_secs(self.seconds.into()), jobs: self.jobs, names: self.names };
+        if !self.objects.is_empty() {
+            let scratch = Scratch::make(self.dir.as_deref(), 0).await?;
+            return growth::run(&scratch, self.objects, self.memory, load, self.json).await;
+        }
         eprintln!("making {objects} files of {}", units::bytes(OBJECT_BYTES));
         // The directory outlives every mesh in it. Dropping it removes it, on any return path.
         let scratch = Scratch::make(self.dir.as_deref(), objects).await?;

@@ -170,6 +170,18 @@ impl LocalMesh {
         ready::await_addresses(&mut self.children, tokio::time::Instant::now() + READY_TIME).await
     }
 
+    /// Stops the last peer gracefully and starts it again. Returns when it was started, once it listens.
+    pub async fn restart_last(&mut self) -> Result<std::time::Instant, Failure> {
+        let number = u16::try_from(self.children.len()).unwrap_or(u16::MAX);
+        child::stop_all(self.children.pop().into_iter().collect()).await;
+        let dir = self.place.dir.join(format!("peer-{number}"));
+        let join = self.children.first().and_then(Child::address);
+        let started = std::time::Instant::now();
+        self.children.push(Child::spawn(number, &dir, join, &self.shared)?);
+        ready::await_addresses(&mut self.children, tokio::time::Instant::now() + READY_TIME).await?;
+        Ok(started)
+    }
+
     /// The parent of the peers' data directories.
     pub fn dir(&self) -> &Path {
         &self.place.dir

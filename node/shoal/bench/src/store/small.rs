@@ -42,14 +42,7 @@ pub(super) struct Get {
 
 impl Job for Get {
     async fn attempt(&mut self) -> Result<Attempt, Failure> {
-        let name = &self.names[self.at % self.names.len()];
-        let (mut download, mut bytes) = (self.client.get(name).await?, 0);
-        while let Some(piece) = download.next().await? {
-            bytes += piece.len();
-        }
-        if bytes != OBJECT_BYTES {
-            return Err(Failure::mesh(format!("'{name}' came back as {bytes} bytes of {OBJECT_BYTES}"), ""));
-        }
+        get(&self.client, &self.names[self.at % self.names.len()]).await?;
         self.at += 1;
         Ok(Attempt::Done)
     }
@@ -90,6 +83,18 @@ fn none_if_contended<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, Fa
         Err(ClientError::Shoal(Error::Conflict { .. } | Error::Busy { .. } | Error::Timeout { .. })) => Ok(None),
         Err(error) => Err(error.into()),
     }
+}
+
+/// Gets an object of 1 KiB, and checks its length.
+pub(super) async fn get(client: &Client, name: &ObjectName) -> Result<(), Failure> {
+    let (mut download, mut bytes) = (client.get(name).await?, 0);
+    while let Some(piece) = download.next().await? {
+        bytes += piece.len();
+    }
+    if bytes != OBJECT_BYTES {
+        return Err(Failure::mesh(format!("'{name}' came back as {bytes} bytes of {OBJECT_BYTES}"), ""));
+    }
+    Ok(())
 }
 
 /// Puts 1 KiB that begins with `content`.
