@@ -25,11 +25,12 @@ const IDLE_MAX: usize = 8;
 
 /// The pool of idle sessions.
 #[derive(Clone, Default)]
-pub struct SessionPool(Arc<Mutex<Vec<SessionState>>>);
+pub struct SessionPool(Arc<Mutex<Vec<Arc<SessionState>>>>);
 
 /// The session of one query.
 pub struct PooledSession {
-    state: SessionState,
+    /// Shared only while it returns to the pool, which spares a copy of all functions.
+    state: Arc<SessionState>,
     /// The pool that the session returns to. A task's session is not pooled, since it holds the task's memory.
     home: Option<SessionPool>,
 }
@@ -41,7 +42,7 @@ impl Planner {
         let resources = SessionResources { store, footers, config: &self.config, memory: None };
         let mut idle = self.sessions.idle();
         if idle.is_empty() {
-            idle.extend(runtime_env(&resources).map(planning_state));
+            idle.extend(runtime_env(&resources).map(planning_state).map(Arc::new));
         }
     }
 }
@@ -56,19 +57,20 @@ impl SessionPool {
     ) -> DfResult<PooledSession> {
         let home = resources.memory.is_none().then(|| self.clone());
         let idle = home.as_ref().and_then(|home| home.idle().pop());
-        let mut state = match idle {
+        let mut shared = match idle {
             Some(state) => state,
-            None => planning_state(runtime_env(resources)?),
+            None => Arc::new(planning_state(runtime_env(resources)?)),
         };
+        let state = Arc::make_mut(&mut shared);
         read_from(state.runtime_env(), Arc::clone(&resources.store))?;
         state.config_mut().options_mut().execution.target_partitions = partitions;
         state.config_mut().options_mut().optimizer.join_reordering = true;
         set_broadcast_by_estimate(state.config_mut(), true);
         *state.execution_props_mut() = ExecutionProps::new().with_query_execution_start_time(now);
-        Ok(PooledSession { state, home })
+        Ok(PooledSession { state: shared, home })
     }
 
-    fn idle(&self) -> MutexGuard<'_, Vec<SessionState>> {
+    fn idle(&self) -> MutexGuard<'_, Vec<Arc<SessionState>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -76,13 +78,13 @@ impl SessionPool {
 impl Drop for PooledSession {
     fn drop(&mut self) {
         let Some(home) = &self.home else { return };
-        self.state.register_catalog_list(Arc::new(MemoryCatalogProviderList::new()));
+        Arc::make_mut(&mut self.state).register_catalog_list(Arc::new(MemoryCatalogProviderList::new()));
         let (env, nothing): (_, Arc<dyn ObjectStore>) = (self.state.runtime_env(), Arc::new(InMemory::new()));
         // Another holder of the environment would read the files of the next query.
         if Arc::strong_count(env) == 1 && read_from(env, nothing).is_ok() {
             let mut idle = home.idle();
             if idle.len() < IDLE_MAX {
-                idle.push(self.state.clone());
+                idle.push(Arc::clone(&self.state));
             }
         }
     }
@@ -98,7 +100,7 @@ impl Deref for PooledSession {
 
 impl DerefMut for PooledSession {
     fn deref_mut(&mut self) -> &mut SessionState {
-        &mut self.state
+        Arc::make_mut(&mut self.state)
     }
 }
 
