@@ -20,6 +20,9 @@ use crate::shared::NetState;
 /// In place of a length: the sender has sent everything.
 const END: [u8; 4] = [0xff; 4];
 
+/// A payload is zeroed in steps of this size, so that each part is still in the processor's cache when it is filled.
+const ZEROED_BYTES_MAX: usize = 64 << 10;
+
 pub(super) struct FlowWriteHalf {
     shared: Arc<NetState>,
     link: Arc<Link>,
@@ -98,7 +101,7 @@ pub(super) struct FlowReadHalf {
 pub(crate) struct PartialFrame {
     head: [u8; 4],
     head_read: usize,
-    payload: Option<Vec<u8>>,
+    payload: Vec<u8>,
     payload_read: usize,
 }
 
@@ -139,15 +142,15 @@ impl PartialFrame {
         if self.head == END {
             return Ok(None);
         }
-        if self.payload.is_none() {
-            self.payload = Some(vec![0; bounded(u32::from_le_bytes(self.head), FRAME_BYTES_MAX)?]);
-        }
-        if let Some(payload) = &mut self.payload {
-            while self.payload_read < payload.len() {
-                self.payload_read += some(stream.read(&mut payload[self.payload_read..]).await?)?;
+        let length = bounded(u32::from_le_bytes(self.head), FRAME_BYTES_MAX)?;
+        self.payload.reserve_exact(length - self.payload.len());
+        while self.payload_read < length {
+            if self.payload_read == self.payload.len() {
+                self.payload.resize(length.min(self.payload_read + ZEROED_BYTES_MAX), 0);
             }
+            self.payload_read += some(stream.read(&mut self.payload[self.payload_read..]).await?)?;
         }
-        let payload = std::mem::take(self).payload.unwrap_or_default();
+        let payload = std::mem::take(self).payload;
         Ok(Some(payload.into()))
     }
 }
