@@ -172,6 +172,6 @@ impl Peer {
 
     /// The number of [`Peer::live`] peers.
     pub fn live_count(&self) -> usize {
-        self.services.members.look(|table| table.live().count())
+        self.services.members.look(|table| table.live_count())
     }
 }

@@ -60,6 +60,8 @@ pub struct MemberTable {
     pub(crate) returned_at: Option<Duration>,
     /// The peers of the last changes, oldest first.
     pub(crate) changed: VecDeque<PeerId>,
+    /// The number of live entries.
+    pub(crate) live_count: usize,
 }
 
 impl MemberTable {
@@ -74,17 +76,19 @@ impl MemberTable {
         peer: PeerId,
         make: impl FnOnce(Option<&MemberEntry>) -> Option<MemberEntry>,
     ) -> bool {
-        match self.entries.entry(peer) {
+        let (before, is_live) = match self.entries.entry(peer) {
             Entry::Vacant(place) => match make(None) {
-                Some(entry) => _ = place.insert(entry),
+                Some(entry) => (None, place.insert(entry).is_live()),
                 None => return false,
             },
             Entry::Occupied(mut place) => match make(Some(place.get())) {
                 Some(entry) if entry == *place.get() => return false,
-                Some(entry) => _ = place.insert(entry),
-                None => _ = place.remove(),
+                Some(entry) => (Some(place.insert(entry)), place.get().is_live()),
+                None => (Some(place.remove()), false),
             },
-        }
+        };
+        let was_live = before.is_some_and(|before| before.is_live());
+        self.live_count = (self.live_count + usize::from(is_live)).saturating_sub(usize::from(was_live));
         self.version += 1;
         if self.changed.len() >= CHANGES_KEPT {
             self.changed.pop_front();
@@ -116,6 +120,11 @@ impl MemberTable {
     /// Whether a peer can be given work and data; see [`MemberEntry::is_live`].
     pub fn is_live(&self, peer: PeerId) -> bool {
         self.entries.get(&peer).is_some_and(MemberEntry::is_live)
+    }
+
+    /// The number of peers that can be given work and data.
+    pub fn live_count(&self) -> usize {
+        self.live_count
     }
 
     /// Whether a peer is known as a guest.

@@ -4,7 +4,7 @@ mod comparison;
 mod links;
 mod recovered_copy;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -42,7 +42,7 @@ const FREE_BYTES_MIN: u64 = 16 << 10;
 pub(super) struct Witnesses {
     /// Its history is never ahead of the disk.
     note: Mutex<WitnessNote>,
-    links: Mutex<BTreeMap<PeerId, Arc<links::Link>>>,
+    links: Mutex<links::Links>,
     /// Why this run may not vote any more.
     refusal: OnceLock<Error>,
     /// Whether witnesses have found no fault with this run.
@@ -127,9 +127,13 @@ impl Consensus {
                 continue;
             }
             let (members, layout) = (pin!(self.members.after(members)), pin!(self.layout.after(layout)));
-            match witnesses.is_empty() {
-                true => _ = layout.await,
-                false => _ = select(pin!(self.witnesses.changed.notified()), select(members, layout)).await,
+            let changed = pin!(self.witnesses.changed.notified());
+            // In a large mesh the members change all the time, which matters only while a peer is waited for.
+            let is_waiting = !self.witnesses.is_confirmed.load(Relaxed) || !self.peers_behind(&witnesses).is_empty();
+            match (witnesses.is_empty(), is_waiting) {
+                (true, _) => _ = layout.await,
+                (false, true) => _ = select(changed, select(members, layout)).await,
+                (false, false) => _ = select(changed, layout).await,
             }
         }
     }
@@ -162,9 +166,15 @@ impl Consensus {
 
     /// Returns whether a live member lacked a mark.
     async fn report_mark(&self, witnesses: &[PeerId]) -> bool {
-        let Some(last) = lock(&self.witnesses.note).history.last() else { return false };
-        let behind = self.witnesses.peers_without(last, witnesses).into_iter().filter(|peer| self.is_live(*peer));
+        let is_reachable = |peer: &PeerId| self.is_live(*peer) && self.witnesses.link(*peer).is_some();
+        let behind = self.peers_behind(witnesses).into_iter().filter(is_reachable);
         !join_all(behind.map(|peer| self.ask_witness(peer, &[]))).await.is_empty()
+    }
+
+    /// The peers that have to be sent the last mark.
+    fn peers_behind(&self, witnesses: &[PeerId]) -> BTreeSet<PeerId> {
+        let last = lock(&self.witnesses.note).history.last();
+        last.map(|last| self.witnesses.peers_without(last, witnesses)).unwrap_or_default()
     }
 
     fn confirm(&self, from: PeerId) -> ServiceFuture<'_, Result<()>> {

@@ -51,6 +51,7 @@ impl NamedActors {
             }
             if now < due {
                 select(pin!(self.members.after(seen)), self.ports.clock.sleep(due - now)).await;
+                self.jobs.let_member_changes_gather().await;
                 continue;
             }
             if now >= code_sweep_due && self.jobs.capabilities.has_engine() && self.jobs.is_sweeper() {

@@ -12,6 +12,7 @@ use shoal_cluster::common::lock;
 use shoal_messages::{BuildRule, Capability};
 use shoal_placement::roles;
 use shoal_types::{JobId, JobStanding, JobWork, PeerId, Request, Result, StandbyNote};
+use tokio::sync::Notify;
 
 use crate::capabilities::executors::Executor;
 use crate::jobs::Jobs;
@@ -39,7 +40,11 @@ const CHECKED_AT_ONCE: usize = 16;
 
 /// The jobs that this peer stands by for.
 #[derive(Default)]
-pub(crate) struct Standbys(Mutex<BTreeMap<JobId, WatchedJob>>);
+pub(crate) struct Standbys {
+    watched: Mutex<BTreeMap<JobId, WatchedJob>>,
+    /// Signals the first job after a time without any.
+    has_begun: Notify,
+}
 
 struct WatchedJob {
     coordinator: PeerId,
@@ -62,12 +67,15 @@ struct ReceivedNote {
 
 impl Standbys {
     fn take_note(&self, coordinator: PeerId, note: StandbyNote, now: Duration) {
-        let mut watched = lock(&self.0);
+        let mut watched = lock(&self.watched);
         let order = |note: &StandbyNote| (note.epoch, note.sequence);
         match watched.get(&note.job) {
             Some(known) if order(&known.note.note) > order(&note) => return,
             None if watched.len() >= WATCHED_MAX => return,
             Some(_) | None => {}
+        }
+        if watched.is_empty() {
+            self.has_begun.notify_one();
         }
         let before = watched.remove(&note.job);
         let earlier_note =
@@ -82,7 +90,7 @@ impl Standbys {
 
     /// The latest note of a coordinator before `epoch`, as of the time that it was gone.
     pub(crate) fn note_before(&self, job: JobId, epoch: u32, now: Duration) -> Option<StandbyNote> {
-        let watched = lock(&self.0);
+        let watched = lock(&self.watched);
         let entry = watched.get(&job)?;
         let notes = [Some(&entry.note), entry.earlier_note.as_ref()];
         let ReceivedNote { note, came, sender_gone } = notes.into_iter().flatten().find(|it| it.note.epoch < epoch)?;
@@ -90,7 +98,7 @@ impl Standbys {
     }
 
     pub(crate) fn dismiss(&self, job: JobId) {
-        lock(&self.0).remove(&job);
+        lock(&self.watched).remove(&job);
     }
 }
 
@@ -143,13 +151,16 @@ impl Jobs {
                 self.spawn("takeover", checks);
             }
             background::record_success();
-            let pause = if lock(&self.standbys.0).is_empty() { ASK_EVERY } else { LOOK };
-            select(pin!(self.members.after(seen)), self.ports.clock.sleep(pause)).await;
+            let is_idle = lock(&self.standbys.watched).is_empty();
+            match is_idle {
+                true => _ = select(pin!(self.standbys.has_begun.notified()), self.ports.clock.sleep(ASK_EVERY)).await,
+                false => _ = select(pin!(self.members.after(seen)), self.ports.clock.sleep(LOOK)).await,
+            }
         }
     }
 
     fn due_for_check(&self) -> Vec<(JobId, PeerId)> {
-        let mut watched = lock(&self.standbys.0);
+        let mut watched = lock(&self.standbys.watched);
         if watched.is_empty() {
             return Vec::new();
         }
@@ -182,7 +193,7 @@ impl Jobs {
     async fn check_coordinator(self: Arc<Self>, job: JobId, coordinator: PeerId) {
         let found = self.find_or_replace(job, coordinator).await;
         let (live, now) = (self.possible_coordinators(), self.ports.clock.now());
-        let mut watched = lock(&self.standbys.0);
+        let mut watched = lock(&self.standbys.watched);
         // A note that came meanwhile knows better.
         let Some(entry) = watched.get_mut(&job).filter(|entry| entry.is_being_checked) else { return };
         entry.is_being_checked = false;

@@ -30,6 +30,9 @@ const RESULTS_EVERY: Duration = Duration::from_secs(3_600);
 /// A peer sweeps once it has been the sweeper for so long, and again so long after a failure.
 const SETTLE: Duration = Duration::from_secs(2);
 
+/// A mesh counts as large from so many peers on.
+const LARGE_MESH_PEERS: usize = 64;
+
 /// How long the client of an orphaned job has to come back before the job is ended.
 const CLIENT_GRACE: Duration = Duration::from_secs(30);
 
@@ -75,6 +78,16 @@ impl Jobs {
             }
             let pause = due.map_or(SWEEP_EVERY, |due| due - now);
             select(pin!(self.members.after(seen)), self.ports.clock.sleep(pause)).await;
+            if due.is_none() {
+                self.let_member_changes_gather().await;
+            }
+        }
+    }
+
+    /// Pauses a loop that looks at all members after each change, if there are many. They then change all the time.
+    pub(crate) async fn let_member_changes_gather(&self) {
+        if self.members.look(|table| table.entries.len()) >= LARGE_MESH_PEERS {
+            self.ports.clock.sleep(SETTLE).await;
         }
     }
 

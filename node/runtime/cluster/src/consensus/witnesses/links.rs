@@ -1,10 +1,11 @@
 //! Remembers over which links histories were compared. Each new link may lead to another copy of a member.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
 use shoal_messages::PromiseMark;
-use shoal_types::{PeerId, PeerInfo, Result};
+use shoal_types::{PeerId, PeerInfo, PeerMap, Result};
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::Witnesses;
@@ -24,44 +25,62 @@ pub(super) struct Link {
     comparing: AsyncMutex<()>,
 }
 
+/// The links of this peer. Most of those in a large mesh never carry a comparison.
+#[derive(Default)]
+pub(super) struct Links {
+    all: PeerMap<Arc<PeerInfo>>,
+    /// Entries are made on first use.
+    used: BTreeMap<PeerId, Arc<Link>>,
+}
+
+impl Link {
+    fn new(info: Arc<PeerInfo>) -> Self {
+        let (agrees, reported, has_asked, comparing) = Default::default();
+        Self { info, agrees, reported, has_asked, comparing }
+    }
+}
+
 impl Witnesses {
     pub(super) fn link(&self, peer: PeerId) -> Option<Arc<Link>> {
-        lock(&self.links).get(&peer).cloned()
+        let Links { all, used } = &mut *lock(&self.links);
+        let info = all.get(&peer)?;
+        Some(used.entry(peer).or_insert_with(|| Arc::new(Link::new(info.clone()))).clone())
     }
 
     /// The peers to report to: witnesses get each mark, and other members that ask this peer get one of each run.
-    pub(super) fn peers_without(&self, last: PromiseMark, witnesses: &[PeerId]) -> Vec<PeerId> {
-        let is_due = |peer: &PeerId, link: &Link| {
-            let reported = *lock(&link.reported);
-            match witnesses.contains(peer) {
-                true => reported != Some(last),
-                false => link.has_asked.load(Relaxed) && reported.is_none_or(|mark| mark.run != last.run),
-            }
-        };
-        lock(&self.links).iter().filter(|(peer, link)| is_due(peer, link)).map(|(peer, _)| *peer).collect()
+    /// A witness without a link is among them.
+    pub(super) fn peers_without(&self, last: PromiseMark, witnesses: &[PeerId]) -> BTreeSet<PeerId> {
+        let links = lock(&self.links);
+        let lacks_mark = |peer: &PeerId| links.used.get(peer).is_none_or(|link| *lock(&link.reported) != Some(last));
+        let lacks_run =
+            |link: &Link| link.has_asked.load(Relaxed) && lock(&link.reported).is_none_or(|mark| mark.run != last.run);
+        let others = links.used.iter().filter(|(_, link)| lacks_run(link)).map(|(peer, _)| *peer);
+        witnesses.iter().copied().filter(lacks_mark).chain(others).collect()
+    }
+
+    /// Drops what is known of the former link to a peer, which may need a report again.
+    fn reset_link(&self, links: &mut Links, peer: PeerId) {
+        if links.used.remove(&peer).is_some() {
+            self.changed.notify_one();
+        }
     }
 }
 
 impl Consensus {
     /// Notes a new link. It must be called before any request that arrives over that link is served.
     pub fn note_link(&self, peer: PeerId, info: &Arc<PeerInfo>) {
-        let mut links = lock(&self.witnesses.links);
+        let links = &mut *lock(&self.witnesses.links);
         // A direct link that replaces a route leads to the same process.
-        if links.get(&peer).is_none_or(|link| link.info != *info) {
-            let link = Link {
-                info: info.clone(),
-                agrees: AtomicBool::new(false),
-                reported: Mutex::default(),
-                has_asked: AtomicBool::new(false),
-                comparing: AsyncMutex::default(),
-            };
-            links.insert(peer, Arc::new(link));
+        if links.all.insert(peer, info.clone()).is_some_and(|before| before != *info) {
+            self.witnesses.reset_link(links, peer);
         }
     }
 
     /// Notes that a link has closed.
     pub fn forget_link(&self, peer: PeerId) {
-        lock(&self.witnesses.links).remove(&peer);
+        let links = &mut *lock(&self.witnesses.links);
+        links.all.swap_remove(&peer);
+        self.witnesses.reset_link(links, peer);
     }
 
     /// Returns once `from` is known not to be of another history. Only the first requests over a link wait.
