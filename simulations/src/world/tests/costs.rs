@@ -11,6 +11,7 @@ use shoal_types::{Format, LiveDefinition, LiveKind, RoleChange};
 use super::asking::{Mesh, SECOND, mesh_with, name};
 use super::*;
 use crate::RunCosts;
+use crate::host::Death;
 use crate::network::{Asked, HostSet, Rule};
 
 /// The time between two rounds of anti-entropy.
@@ -96,6 +97,65 @@ fn a_change_of_members_reads_only_the_names_whose_acceptors_change() {
         assert!((1..NAMES / 4).contains(&moved), "{moved} names have moved");
         // Each of its six acceptors reads a name from the five others, and may have to write it.
         assert!((moved..=60 * moved).contains(&cost.register_calls), "{moved} names: {cost:?}");
+    });
+}
+
+#[test]
+fn a_handover_of_names_resumes_after_an_outage() {
+    const NAMES: usize = 300;
+    mesh(6, |mesh| async move {
+        mesh.put_small_objects(NAMES, 10).await;
+        let whole = mesh.cost_of(mesh.change_weight(5, 0)).await.register_calls;
+
+        // The same names move back, until all links break shortly before the end.
+        mesh.world.state().network.calls.asked = Some(Asked::default());
+        mesh.give_role(5, RoleChange { weight: Some(100), ..RoleChange::default() }).await;
+        while mesh.world.state().network.calls.asked.as_ref().unwrap().register_calls < whole * 2 / 3 {
+            mesh.pass(SECOND / 1000).await;
+        }
+        let all = || HostSet::of(mesh.world.hosts());
+        let outage = mesh.world.impose(Rule::Block { from: all(), to: all() });
+        mesh.pass(30 * SECOND).await;
+        assert!(mesh.peer(0).layout().unwrap().is_joint());
+        mesh.world.lift(outage);
+        let rest = mesh.cost_of(async {
+            while mesh.peer(0).layout().unwrap().is_joint() {
+                mesh.pass(SECOND).await;
+            }
+        });
+        let rest = rest.await.register_calls;
+        assert!(rest < whole * 2 / 3, "{rest} calls after the outage, and {whole} for all names");
+    });
+}
+
+#[test]
+fn repair_beside_a_client_keeps_to_its_rate() {
+    const CHUNKS: usize = 16;
+    let configure = |config: &mut WorldConfig| config.chunk_bytes = 1 << 20;
+    mesh_with(3, configure, 1, |mesh| async move {
+        mesh.put_small_objects(1, 10).await;
+        let peer = mesh.peer(0);
+        mesh.ask(async move { peer.set_peer_repair_rate(4 << 20).await }).await.unwrap();
+        mesh.world.crash(HostId(2), Death::Kill);
+        let content = Bytes::from_iter((0..CHUNKS as u8).flat_map(|n| std::iter::repeat_n(n, 1 << 20)));
+        mesh.put_bytes(0, "b/large", content, PutCondition::Always).await.unwrap();
+        mesh.world.start(HostId(2));
+        mesh.pass(SECOND / 10).await;
+        let mut first_arrival = None;
+        loop {
+            // Its first gets may come before its links.
+            let _ = mesh.get(2, "b/0000").await;
+            mesh.pass(SECOND / 20).await;
+            let copies = mesh.world.state().ledger.copies.on(HostId(2));
+            match copies {
+                0 => {}
+                CHUNKS => break,
+                _ => first_arrival = first_arrival.or(Some(mesh.world.now())),
+            }
+        }
+        // In virtual time, four chunks a second take 3.75 s after the first.
+        let took = mesh.world.now() - first_arrival.unwrap();
+        assert!((3 * SECOND..6 * SECOND).contains(&took), "{took:?}");
     });
 }
 
