@@ -187,6 +187,28 @@ fn anti_entropy_repairs_missed_writes_without_a_scan() {
 }
 
 #[test]
+fn the_deletion_of_tombstones_keeps_up_with_fifty_removals_a_second() {
+    const RATE: usize = 50;
+    const GRACE_SECONDS: usize = 8;
+    let configure = |config: &mut WorldConfig| config.timing.grace = GRACE_SECONDS as u32 * SECOND;
+    mesh_with(3, configure, 1, |mesh| async move {
+        let names = 3 * GRACE_SECONDS * RATE;
+        let held = || mesh.world.state().ledger.registers.held(HostId(1));
+        let before = held();
+        mesh.put_small_objects(names, 10).await;
+        for n in 0..names {
+            let (peer, name) = (mesh.peer(0), name(&format!("b/{n:04}")));
+            tokio::spawn(async move { peer.remove(name, PutCondition::Always).await });
+            mesh.pass(SECOND / RATE as u32).await;
+        }
+        let left = held() - before;
+        assert!((GRACE_SECONDS * RATE..2 * GRACE_SECONDS * RATE).contains(&left), "{left} of {names} tombstones");
+        mesh.pass(2 * GRACE_SECONDS as u32 * SECOND).await;
+        assert_eq!(held(), before);
+    });
+}
+
+#[test]
 fn a_scrape_lists_streams_only_after_one_was_created() {
     for peers in [3, 12] {
         mesh(peers, |mesh| async move {
