@@ -102,6 +102,12 @@ async fn the_most_frequent_groups_are_found_without_shuffling_all_keys() {
         let (bytes, plain_bytes) = (written_bytes(&found), written_bytes(&plain));
         assert!(!sql.contains("LIMIT 10") || bytes * 3 < plain_bytes, "{bytes} of {plain_bytes} bytes");
     }
+    // A query may use the names of the columns that the new plan adds.
+    for name in ["__slot", "__bound", "__threshold", "__0"] {
+        let sql =
+            format!("SELECT {name}, count(*) FROM (SELECT url {name} {from}) GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 3");
+        meshes.check(&sql, "__key_hash").await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -181,4 +187,21 @@ async fn a_table_whose_join_keys_repeat_is_aggregated_before_the_join() {
             }
         }
     }
+    // A query may use the names of the columns that the new plan adds.
+    for name in ["__rows", "__partial_1", "__merged_0"] {
+        let events = format!("(SELECT id, note, kind {name} FROM 'data/events.parquet')");
+        let from = format!("FROM {events} JOIN 'data/users.parquet' USING (id)");
+        let sql = format!("SELECT {name}, sum(age), min(email), max(note) {from} GROUP BY 1 ORDER BY 1");
+        meshes.check(&sql, "__narrow_sum").await;
+    }
+
+    // The other table has user 0, so the sum overflows.
+    meshes
+        .put("others", vec![("id", Arc::new(Int64Array::from_iter_values(0..USERS as i64))), ("email", filler(USERS))]);
+    let from = "FROM 'data/events.parquet' JOIN 'data/others.parquet' USING (id)";
+    let sql = format!("SELECT sum(big), min(email), max(note) {from}");
+    let plan = meshes.one.sql(&format!("EXPLAIN {sql}")).await.unwrap().text();
+    assert!(plan.contains("__narrow_sum"), "{plan}");
+    let error = meshes.one.sql(&sql).await.err().unwrap().to_string();
+    assert!(error.contains("a sum is too large for BIGINT"), "{error}");
 }

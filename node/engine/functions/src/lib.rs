@@ -6,7 +6,7 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split`, `text_tools` |
-//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `normalize`, `number_*`, `only_value`, `opaque`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
+//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `narrow_sum`, `normalize`, `number_*`, `only_value`, `opaque`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
 //! | random values | [`volatile`] |
@@ -38,6 +38,7 @@ mod kernel;
 mod key_hash;
 mod length;
 mod min_max;
+mod narrow_sum;
 mod normalize;
 mod number_format;
 mod number_tools;
@@ -79,6 +80,7 @@ pub use in_zone::{add_in_zone, depends_on_zone, in_zone};
 pub use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
 pub use key_hash::key_hash;
 pub use min_max::{max, min};
+pub use narrow_sum::narrow_sum;
 pub use normalize::{comparable_values, normalize, normalize_nan};
 pub use only_value::{only_value, several_rows_error};
 pub use opaque::opaque;

@@ -9,10 +9,10 @@ use datafusion::logical_expr::AggregateUDF;
 
 use crate::{
     at_time_zone, avg, coalesce, date_diff, date_part, date_trunc, decimal_comma, decimal_divide, decimal_floats,
-    decimal_literals, flat_key, format, in_zone, intervals, key_hash, length, min_max, normalize, number_tools,
-    only_value, opaque, patterns, percentile, range_key, regexp_extract, regexp_replace, row_hash, signed_counts,
-    size_limit, sliding, string_split, sum, text_tools, time_arithmetic, time_bucket, time_format, timestamp_casts,
-    type_of, wide_decimals, window_bounds, zoned_series,
+    decimal_literals, flat_key, format, in_zone, intervals, key_hash, length, min_max, narrow_sum, normalize,
+    number_tools, only_value, opaque, patterns, percentile, range_key, regexp_extract, regexp_replace, row_hash,
+    signed_counts, size_limit, sliding, string_split, sum, text_tools, time_arithmetic, time_bucket, time_format,
+    timestamp_casts, type_of, wide_decimals, window_bounds, zoned_series,
 };
 
 /// Registers Shoal's functions, for both planning and execution.
@@ -23,6 +23,7 @@ pub fn register(state: &mut SessionState) {
         in_zone::add_in_zone(),
         flat_key::flat_key(),
         key_hash::key_hash(),
+        narrow_sum::narrow_sum(),
         row_hash::row_hash(),
         row_hash::sample_mark(),
         patterns::like_pattern(),

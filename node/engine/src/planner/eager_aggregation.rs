@@ -26,12 +26,14 @@ use shoal_arrow::error::planning_error;
 use shoal_arrow::walk::Walk;
 use shoal_tables::table::MeshTable;
 
-use self::split_calls::SplitCalls;
+use self::split_calls::{SplitCalls, is_reserved};
 use super::broadcast_small_sides::{broadcast_grouped_side, broadcast_rows_max, row_width};
 use super::context::PlanningContext;
 use super::fallback::Fallback;
 use super::key_sample::KeySample;
-use super::plan_shapes::{has_only_repeatable_expressions, is_compared_by_bits, scanned_table, with_replaced};
+use super::plan_shapes::{
+    has_column_named, has_only_repeatable_expressions, is_compared_by_bits, scanned_table, with_replaced,
+};
 
 /// With a higher share of distinct keys in the sample, partial aggregates would save too little of the shuffle.
 const DISTINCT_SHARE_MAX: f64 = 0.6;
@@ -54,7 +56,10 @@ pub(super) async fn with_eager_aggregation(
     logical: &LogicalPlan,
     plain: Arc<dyn ExecutionPlan>,
 ) -> Result<Arc<dyn ExecutionPlan>, Fallback> {
-    if !matches!(joins_of(&plain)[..], [PartitionMode::Partitioned]) || !has_only_repeatable_expressions(logical) {
+    if !matches!(joins_of(&plain)[..], [PartitionMode::Partitioned])
+        || !has_only_repeatable_expressions(logical)
+        || has_column_named(logical, is_reserved)
+    {
         return Ok(plain);
     }
     let optimized = context.state.optimize(logical).map_err(planning_error)?;

@@ -64,6 +64,11 @@ pub(super) fn has_only_repeatable_expressions(plan: &LogicalPlan) -> bool {
     matches!(plan.exists(|node| Ok(!node.expressions().iter().all(is_repeatable))), Ok(false))
 }
 
+/// Whether some node of a plan has a column whose name matches.
+pub(super) fn has_column_named(plan: &LogicalPlan, matches: fn(&str) -> bool) -> bool {
+    !matches!(plan.exists(|node| Ok(node.schema().fields().iter().any(|field| matches(field.name())))), Ok(false))
+}
+
 /// Whether values of a type are in one group exactly if their bits are equal.
 pub(super) fn is_compared_by_bits(data_type: &DataType) -> bool {
     let is_time = matches!(data_type, DataType::Date32 | DataType::Timestamp(..));

@@ -25,8 +25,8 @@ use super::context::PlanningContext;
 use super::fallback::Fallback;
 use super::key_sample::KeySample;
 use super::plan_shapes::{
-    column_origin, has_only_repeatable_expressions, is_compared_by_bits, scanned_table, table_column, top_k,
-    with_replaced,
+    column_origin, has_column_named, has_only_repeatable_expressions, is_compared_by_bits, scanned_table, table_column,
+    top_k, with_replaced,
 };
 
 /// The number of slots, a power of two. Each task of the first pass sends some 200 KB for them.
@@ -72,6 +72,7 @@ pub(super) async fn with_bounded_groups(
     let (rows, keys) = (&top.aggregate.input, &top.aggregate.group_expr);
     if KeySample::table_rows(context, rows).is_none()
         || !has_only_repeatable_expressions(&plan)
+        || has_column_named(&plan, is_reserved)
         || top.key_bytes_per_row(context).await.is_none_or(|bytes| bytes < KEY_BYTES_MIN)
     {
         return Ok(plan);
@@ -162,4 +163,10 @@ impl<'a> TopGroups<'a> {
 
 fn numbered(column: usize) -> String {
     format!("__{column}")
+}
+
+/// Whether the new plan may add a column of this name.
+fn is_reserved(name: &str) -> bool {
+    let is_numbered = name.strip_prefix("__").is_some_and(|number| number.parse::<usize>().is_ok());
+    is_numbered || [SLOT, BOUND, THRESHOLD].contains(&name)
 }

@@ -7,14 +7,18 @@
 //! | `min(x)`, `max(x)` | `min(min(x))` | unchanged |
 
 use arrow::datatypes::DataType;
-use datafusion::common::DFSchema;
+use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::functions_aggregate::count::{count, count_udaf};
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, cast, ident, lit, when};
-use shoal_optimizer::aggregate_function;
+use shoal_optimizer::{aggregate_function, narrow_sum};
 
 /// The column with the number of rows in a group.
 const ROWS: &str = "__rows";
+
+/// The prefixes of the numbered columns before and after the join.
+const PARTIAL: &str = "__partial_";
+const MERGED: &str = "__merged_";
 
 /// Sums are computed as decimals of up to so many digits, times row counts of so many. Neither overflows before the end.
 const VALUE_DIGITS_MAX: u8 = 20;
@@ -62,7 +66,7 @@ impl SplitCalls {
             return None;
         }
         let is_grouped = value.column_refs().iter().any(|column| grouped.has_column(column));
-        let merged = ident(format!("__merged_{}", self.merges.len()));
+        let merged = ident(format!("{MERGED}{}", self.merges.len()));
         let is_own = |name| aggregate_function(name).is_some_and(|own| own == function);
         let (merge, result) = if function == count_udaf() {
             let rows = match value {
@@ -75,24 +79,29 @@ impl SplitCalls {
             let value = as_decimal(value, input)?;
             let rows = cast(ident(ROWS), DataType::Decimal128(ROWS_DIGITS, 0));
             let part = if is_grouped { self.partial(sum.call(vec![value])) } else { value * rows };
-            (sum.call(vec![part]), cast(merged, result_type))
+            (sum.call(vec![part]), narrow_sum().call(vec![merged, lit(ScalarValue::try_from(&result_type).ok()?)]))
         } else if is_own("min") || is_own("max") {
             let value = if is_grouped { self.partial(function.call(vec![value.clone()])) } else { value.clone() };
             (function.call(vec![value]), merged)
         } else {
             return None;
         };
-        self.merges.push(merge.alias(format!("__merged_{}", self.merges.len())));
+        self.merges.push(merge.alias(format!("{MERGED}{}", self.merges.len())));
         self.results.push(result);
         Some(())
     }
 
     /// Adds a call before the join, and returns its column.
     fn partial(&mut self, call: Expr) -> Expr {
-        let name = format!("__partial_{}", self.partials.len());
+        let name = format!("{PARTIAL}{}", self.partials.len());
         self.partials.push(call.alias(&name));
         ident(name)
     }
+}
+
+/// Whether the split calls may add a column of this name.
+pub(super) fn is_reserved(name: &str) -> bool {
+    name == ROWS || name.starts_with(PARTIAL) || name.starts_with(MERGED)
 }
 
 /// Whether a value is a constant, a column, or a signed integer column that is widened. None of these can fail.
