@@ -1,4 +1,4 @@
-//! The allocator, and how long it keeps freed memory from the system.
+//! The allocator, and how much freed memory it keeps from the system.
 
 #![allow(unsafe_code)] // The allocator's crate has no function that sets an option.
 
@@ -18,6 +18,13 @@ const SHORT_DELAY_MS: c_long = 100;
 const AMPLE_BYTES: u64 = 4 << 30;
 const AMPLE_DELAY_MS: c_long = 10_000;
 
+/// The number of `mi_option_page_max_reclaim`, and the variable by which a user sets it.
+const PAGE_MAX_RECLAIM: c_int = 41;
+const RECLAIM_VAR: &str = "MIMALLOC_PAGE_MAX_RECLAIM";
+
+/// How many partly freed pages of one size class a thread takes back for its own use.
+const RECLAIMED_PAGES_MAX: c_long = 8;
+
 unsafe extern "C" {
     // SAFETY: it has this signature, ignores an unknown option, and stores one word.
     safe fn mi_option_set(option: c_int, value: c_long);
@@ -33,8 +40,21 @@ pub(crate) fn set_purge_delay(memory_bytes: u64) {
     }
 }
 
+/// Limits the memory that an idle thread holds, unless the user has set a limit.
+///
+/// By default a thread takes back every page in which it frees a block, and no other thread can reuse that page.
+/// The blocking threads take turns at large jobs such as checkpoints, so each would keep the memory of its last one.
+pub(crate) fn limit_pages_per_thread() {
+    if std::env::var_os(RECLAIM_VAR).is_none() {
+        mi_option_set(PAGE_MAX_RECLAIM, RECLAIMED_PAGES_MAX);
+    }
+}
+
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+    use std::sync::{Barrier, mpsc};
+
     use super::*;
 
     unsafe extern "C" {
@@ -48,5 +68,29 @@ mod tests {
             set_purge_delay(memory_bytes);
             assert_eq!(mi_option_get(PURGE_DELAY), given.unwrap_or(delay_ms));
         }
+    }
+
+    /// Threads take turns to fill a cache. Each evicts half of its own blocks, and another thread frees the rest.
+    #[test]
+    fn threads_reuse_the_memory_that_idle_threads_have_allocated() {
+        const THREADS: usize = 24;
+        const BLOCKS: usize = 4_096;
+        limit_pages_per_thread();
+        let (all_done, mut addresses) = (Barrier::new(THREADS + 1), BTreeSet::new());
+        let (sender, receiver) = mpsc::channel();
+        std::thread::scope(|scope| {
+            for _ in 0..THREADS {
+                scope.spawn(|| {
+                    let blocks = Vec::from_iter((0..BLOCKS).map(|_| Box::new([1_u8; 4_000])));
+                    let used = Vec::from_iter(blocks.iter().map(|block| block.as_ptr().addr()));
+                    sender.send((used, Vec::from_iter(blocks.into_iter().step_by(2)))).unwrap();
+                    all_done.wait();
+                });
+                let (used, _kept) = receiver.recv().unwrap();
+                addresses.extend(used);
+            }
+            all_done.wait();
+        });
+        assert!(addresses.len() < THREADS * BLOCKS / 4, "{} different addresses", addresses.len());
     }
 }

@@ -81,6 +81,7 @@ impl UpArgs {
             return detach::run(&self, options).await;
         }
         crate::allocator::set_purge_delay(memory);
+        crate::allocator::limit_pages_per_thread();
         if self.detached {
             leave_session()?;
         }
