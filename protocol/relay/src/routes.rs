@@ -77,7 +77,7 @@ struct UnlinkedPeer {
     was_direct: bool,
     failures: u32,
     search: Search,
-    route: Option<Route>,
+    route: Option<Box<Route>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -163,6 +163,10 @@ impl Routes {
         self.end_route_if_restarted(peer, &info);
         self.set_relay(peer, None);
         let health = self.unlinked.swap_remove(&peer).map_or(Health::Dead, |unlinked| unlinked.health);
+        // While a peer joins, every member is unlinked for a moment.
+        if self.unlinked.len() < self.unlinked.capacity() / 8 {
+            self.unlinked.shrink_to(2 * self.unlinked.len());
+        }
         self.neighbours.insert(peer, &info, health, knows_relays);
         self.actions.push(Action::Up { peer, info });
     }
@@ -285,7 +289,7 @@ impl Routes {
             Some(route) => route.info = info,
             None => {
                 let redial_at = now + REDIAL_MIN;
-                unlinked.route = Some(Route { relay: None, info, since: now, redial_at, their_search: None });
+                unlinked.route = Some(Box::new(Route { relay: None, info, since: now, redial_at, their_search: None }));
                 self.redials_due.insert((redial_at, peer));
             }
         }
@@ -359,7 +363,7 @@ impl Routes {
     }
 
     fn route_mut(&mut self, peer: PeerId) -> Option<&mut Route> {
-        self.unlinked.get_mut(&peer)?.route.as_mut()
+        self.unlinked.get_mut(&peer)?.route.as_deref_mut()
     }
 
     fn peers_behind(&self, relay: PeerId) -> Vec<PeerId> {

@@ -4,6 +4,7 @@ mod coverage;
 mod page_shares;
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -217,17 +218,22 @@ impl Metadata {
         limit: u32,
     ) -> Result<Response> {
         let span = span.clone();
-        match detail {
-            ScanDetail::Abridged if !self.is_of_earlier_release(peer) => {
-                self.await_page(peer, self.call(peer, Request::ListNames { layout, span, after, limit })).await
-            }
-            ScanDetail::WithoutContents if self.can_omit_contents(peer) => {
-                self.await_page(peer, self.scan_without_contents(peer, layout, span, after, limit)).await
-            }
-            ScanDetail::Whole | ScanDetail::WithoutContents | ScanDetail::Abridged => {
-                self.await_page(peer, self.call(peer, Request::RegisterScan { layout, span, after, limit })).await
-            }
-        }
+        // A listing has one of these futures for each member. Pinned here, the call's state is stored only once.
+        let page = pin!(async {
+            let request = match detail {
+                ScanDetail::WithoutContents if self.can_omit_contents(peer) => {
+                    return self.scan_without_contents(peer, layout, span, after, limit).await;
+                }
+                ScanDetail::Abridged if !self.is_of_earlier_release(peer) => {
+                    Request::ListNames { layout, span, after, limit }
+                }
+                ScanDetail::Whole | ScanDetail::WithoutContents | ScanDetail::Abridged => {
+                    Request::RegisterScan { layout, span, after, limit }
+                }
+            };
+            self.call(peer, request).await
+        });
+        self.await_page(peer, page).await
     }
 
     fn can_omit_contents(&self, peer: PeerId) -> bool {

@@ -160,7 +160,7 @@ impl Metadata {
                     true => Request::ListNames { layout, span, after, limit: PAGE },
                     false => Request::RegisterScan { layout, span, after, limit: PAGE },
                 };
-                async move { (peer, self.await_page(peer, self.call(peer, request)).await) }
+                async move { (peer, self.await_page(peer, std::pin::pin!(self.call(peer, request))).await) }
             };
             let calls = Vec::from_iter(map.everyone().into_iter().map(ask));
             let mut pages = BTreeMap::new();
