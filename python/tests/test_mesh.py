@@ -7,6 +7,7 @@ import subprocess
 import urllib.error
 import urllib.request
 from pathlib import Path
+from typing import Any
 
 import pandas
 import pyarrow as pa
@@ -36,6 +37,13 @@ def test_objects_go_in_and_come_back(mesh: shoal.Mesh, folder: Path) -> None:
         mesh.get("trips/b.csv", "none.csv")
     assert caught.value.kind == "not_found"
     assert sorted(path.name for path in folder.iterdir()) == ["b.csv", "back.parquet"]
+
+
+def test_a_path_as_the_name_of_an_object_is_refused(mesh: shoal.Mesh) -> None:
+    calls: list[Any] = [mesh.ls, mesh.get, mesh.rm, lambda name: mesh.put(pandas.DataFrame({"n": [1]}), name)]
+    for call in calls:
+        with pytest.raises(shoal.Error, match="must be a string"):
+            call(Path("trips", "a.csv"))
 
 
 def test_a_frame_is_in_the_mesh_for_as_long_as_its_query(mesh: shoal.Mesh) -> None:

@@ -13,6 +13,7 @@ import sys
 import time
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from pathlib import PurePath
 from typing import IO, Any, Callable, Union, cast
 from urllib.parse import quote, urlencode, urlsplit
 
@@ -213,7 +214,14 @@ class Gateway:
 
 def plain_path(path: str) -> str:
     """A path without ``shoal://``, which every path of the mesh may begin with."""
+    check_name(path)
     return path.removeprefix("shoal://")
+
+
+def check_name(name: object) -> None:
+    """Refuses a ``Path``, which would lose the final slash that marks a folder."""
+    if isinstance(name, PurePath):
+        raise Error("a name must be a string, not a Path", f"write '{name.as_posix()}'; a folder ends in a slash")
 
 
 def object_path(name: str) -> str:

@@ -22,7 +22,7 @@ from ._call_options import CallOptions, OptionKeywords, Submitter, submitter_of
 from ._calling import Calling, OnError
 from ._error import Error
 from ._files import is_meant_as_it_is, target_of
-from ._http import Gateway
+from ._http import Gateway, check_name
 from ._job import JobHandle
 from ._listing import Job, Listing, Object, Status
 from ._packages import Packages, PackageStore
@@ -396,6 +396,7 @@ class Session(Backend, PackageStore):
         target = choose_target(name, table, mode, partition_by)
         if isinstance(target, Target):
             return target.write_source(self, source)
+        check_name(target)
         return self._put(source, target_of(source, target), "name" if is_meant_as_it_is(source, target) else "folders")
 
     @abstractmethod
