@@ -46,6 +46,8 @@ END
 
 # Runs a program on drive C. On drive Z, a path such as /proc would lead to the files of Linux.
 in_wine() {
+  # Wine's server ends with its last program, and would reset a connection that arrives meanwhile.
+  timeout 30 wineserver --wait || true
   (cd "$WINEPREFIX/drive_c" && timeout 900 wine "$@")
 }
 
