@@ -11,7 +11,7 @@ from ntpath import basename as windows_basename
 from os import getcwd, linesep, listdir, path
 from os import sep as separator
 from os.path import isdir, join
-from pathlib import Path, PurePosixPath, PureWindowsPath, WindowsPath
+from pathlib import Path, PurePath, PurePosixPath, PureWindowsPath, WindowsPath
 from typing import Any
 
 import pyarrow as pa
@@ -94,6 +94,23 @@ def test_a_deliberate_windows_path_stays_one(mesh: shoal.Mesh) -> None:
         return name.drive, ntpath.dirname(name), windows_basename(name)
 
     assert mesh.submit(parse, PureWindowsPath("C:/a/b")).result() == ("C:", "C:\\a", "b")
+
+
+def test_a_pure_path_without_a_drive_causes_a_warning(mesh: shoal.Mesh) -> None:
+    with pytest.warns(UserWarning, match="Windows path: a PurePath"):
+        assert mesh.submit(str, PurePath("a", "b")).result() == "a\\b"
+    assert mesh.submit(str, PurePath("a")).result() == "a"
+
+
+def test_dask_refuses_to_read_or_write_local_files_on_the_peers(mesh: shoal.Mesh) -> None:
+    import dask.bag
+
+    Path("in.txt").write_text("a\n")
+    with mesh.dask():
+        with pytest.raises(shoal.Error, match="Windows drive"):
+            dask.bag.read_text("in.txt").compute()
+        with pytest.raises(shoal.Error, match="Windows drive"):
+            dask.bag.from_sequence(["a", "b"], npartitions=2).to_textfiles("out/*.txt")
 
 
 def test_paths_go_to_the_peer_and_come_back(mesh: shoal.Mesh) -> None:

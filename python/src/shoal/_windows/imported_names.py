@@ -1,16 +1,19 @@
-"""Finds the variables that a module's source imports from ``os``, ``os.path`` and ``ntpath``."""
+"""Finds the variables that a module's source imports from modules that depend on the operating system."""
 
 from __future__ import annotations
 
 import ast
 import functools
+import importlib
 import linecache
-import sys
 import warnings
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-_MODULES = ("ntpath", "os", "os.path")
+#: Modules whose constants have other values on Unix.
+CONSTANT_MODULES = ("errno", "locale", "mmap", "signal", "socket")
+
+_MODULES = ("ntpath", "os", "os.path", *CONSTANT_MODULES)
 _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 
 
@@ -55,7 +58,7 @@ def _bindings_in(scope: ast.AST, line: int) -> Iterator[tuple[str, str | None]]:
             yield from ((alias.asname or alias.name, "ntpath:") for alias in node.names if alias.name == "ntpath")
         elif isinstance(node, ast.ImportFrom) and node.module in _MODULES and not node.level:
             for alias in node.names:
-                names = sys.modules[node.module].__all__ if alias.name == "*" else [alias.name]
+                names = _public_names(node.module) if alias.name == "*" else [alias.name]
                 yield from ((alias.asname or name, f"{node.module}:{name}") for name in names)
         elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
             yield node.id, None
@@ -65,3 +68,8 @@ def _bindings_in(scope: ast.AST, line: int) -> Iterator[tuple[str, str | None]]:
             waiting += list(ast.iter_child_nodes(node))[::-1]
     for inner in inner_scopes:
         yield from _bindings_in(inner, line)
+
+
+def _public_names(name: str) -> list[str]:
+    module = importlib.import_module(name)
+    return getattr(module, "__all__", [its for its in vars(module) if not its.startswith("_")])

@@ -7,6 +7,7 @@ import itertools
 import re
 import warnings
 from contextlib import suppress
+from pathlib import PureWindowsPath
 from typing import Any
 
 from .._error import Error
@@ -40,6 +41,13 @@ def warn_of_path_strings(value: Any, what: str) -> None:
             with suppress(AttributeError):
                 attributes = list(itertools.islice(object.__getattribute__(item, "__dict__").items(), ITEMS_MAX))
                 found += (attribute for name, attribute in attributes if not str(name).startswith("_"))
+
+
+def warn_of_pure_path(path: PureWindowsPath) -> None:
+    """On Windows, ``PurePath`` is ``PureWindowsPath``. Only a drive shows that the program means a Windows path."""
+    if not path.drive and "\\" in str(path):
+        why = "a PurePath has backslashes, which do not separate folders on the peers"
+        warnings.warn(f"Windows path: {why}; use pathlib.Path or PurePosixPath", stacklevel=1)
 
 
 def _is_programs_object(value: Any) -> bool:

@@ -1,4 +1,4 @@
-"""Pickles paths and the members of ``os`` so that a peer loads its own counterparts.
+"""Pickles paths, system constants and the members of ``os`` so that a peer loads its own counterparts.
 
 Pickle would name ``os.path.join`` as ``ntpath.join``, which a peer can import, and which joins with backslashes.
 The replacements use only the standard library, so they are safe in stored functions and in the state of actors.
@@ -6,23 +6,25 @@ The replacements use only the standard library, so they are safe in stored funct
 
 from __future__ import annotations
 
+import enum
 import functools
 import ntpath
 import os
 import pkgutil
+import socket
 import types
 from collections.abc import Mapping
 from contextlib import suppress
-from pathlib import Path, WindowsPath
+from pathlib import Path, PureWindowsPath, WindowsPath
 from typing import Any
 
-from .imported_names import imported_names
-from .path_strings import warn_of_path_strings
+from .imported_names import CONSTANT_MODULES, imported_names
+from .path_strings import warn_of_path_strings, warn_of_pure_path
 from .unpickling import PeerPath
 
 _WINDOWS_MODULES = frozenset({"_winapi", "msvcrt", "nt", "winreg", "winsound"})
 _WINDOWS_NAMES = frozenset({
-    "add_dll_directory", "get_handle_inheritable", "isreserved", "listdrives", "listmounts", "listvolumes",
+    "add_dll_directory", "fromshare", "get_handle_inheritable", "isreserved", "listdrives", "listmounts", "listvolumes",
     "set_handle_inheritable", "startfile", "O_BINARY", "O_NOINHERIT", "O_RANDOM", "O_SEQUENTIAL", "O_SHORT_LIVED",
     "O_TEMPORARY", "O_TEXT", "P_DETACH", "P_OVERLAY",
 })  # fmt: skip
@@ -46,6 +48,17 @@ class _Reference:
         return pkgutil.resolve_name, (self._name,)
 
 
+class _Constant:
+    """Is unpickled as the peer's constant of a name such as ``errno:ETIMEDOUT``, or unchanged if it has none."""
+
+    def __init__(self, name: str, value: object) -> None:
+        self._name, self._value = name, int(value) if isinstance(value, int) else value
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        module, _, name = self._name.partition(":")
+        return getattr, (_Reference(module), name, self._value)
+
+
 def reduce_for_peer(value: Any) -> Any:
     """Reduces a value that depends on the operating system. Returns ``None`` for any other."""
     kind = type(value)
@@ -54,6 +67,14 @@ def reduce_for_peer(value: Any) -> Any:
             hint = "pass the file's contents, or a path without a drive; to pass only the name, use PureWindowsPath"
             raise WindowsOnly(f"'{value}' is on a Windows drive, which the peers cannot reach", hint)
         return Path if kind in (WindowsPath, PeerPath) else kind, (value.as_posix(),)
+    if kind is PureWindowsPath:
+        warn_of_pure_path(value)
+    if issubclass(kind, enum.IntEnum) and kind.__module__ in CONSTANT_MODULES:
+        return _Constant(f"{kind.__module__}:{value.name}", value).__reduce__()
+    # Dask opens its files through fsspec, which makes every local path absolute.
+    if (kind.__module__, kind.__name__) == ("fsspec.core", "OpenFile") and _is_local_file_system(value.fs):
+        hint = "read or write the file in your program, or use a URL that the peers can reach"
+        raise WindowsOnly(f"'{value.path}' is on a Windows drive, which the peers cannot reach", hint)
     if value is WindowsPath:
         return type, (Path(),)
     if known := _system_members().get(id(value)):
@@ -102,19 +123,25 @@ def _adapt_variable(name: str, value: Any, origins: Mapping[str, str]) -> Any:
     if origin and origin.partition(":")[2] not in _WINDOWS_NAMES:
         with suppress(AttributeError):
             if pkgutil.resolve_name(origin) is value:
-                return _Reference(origin)
+                is_constant = not callable(value) and origin.partition(":")[0] in CONSTANT_MODULES
+                return _Constant(origin, value) if is_constant else _Reference(origin)
     warn_of_path_strings(value, f"the variable '{name}'")
     return value
 
 
+def _is_local_file_system(file_system: object) -> bool:
+    return type(file_system).__module__ == "fsspec.implementations.local"
+
+
 @functools.cache
 def _system_members() -> dict[int, tuple[str, str, Any]]:
-    """Returns ``os.path`` and the functions of both modules by their ids, each with its module and name."""
+    """Returns ``os.path`` and the functions that depend on the system by their ids, each with its module and name."""
     members = [("os.path", name, getattr(ntpath, name)) for name in ntpath.__all__]
     members += [
         ("os", name, value)
         for name, value in vars(os).items()
         if name in _WINDOWS_NAMES or getattr(value, "__module__", None) == "nt"
     ]
+    members.append(("socket", "fromshare", getattr(socket, "fromshare", None)))
     functions = {id(member[2]): member for member in members if callable(member[2])}
     return {**functions, id(ntpath): ("os", "path", ntpath)}
