@@ -54,6 +54,25 @@ async fn regrouped_rows_answer_as_their_stored_copy() {
 }
 
 #[tokio::test]
+async fn a_repeated_group_key_changes_nothing() {
+    let mesh = mesh();
+    for (value, keys) in [("0", "k, m, k"), ("0", "m, m, m, k"), ("sum(v)", "k, k, m"), ("sum(v)", "m, m, k, k")] {
+        let regrouped = |keys| {
+            let keyed = KEYED[0];
+            format!("WITH t AS (SELECT k, m, {value} AS v FROM ({keyed}) JOIN 'b/o.csv' USING (k) GROUP BY {keys})")
+        };
+        for consumer in CONSUMERS {
+            let sql = format!("{} {consumer}", regrouped(keys));
+            assert_eq!(
+                text(&mesh, &sql).await,
+                text(&mesh, &format!("{} {consumer}", regrouped("k, m"))).await,
+                "{sql}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
 async fn an_ungrouped_column_can_be_selected_only_if_the_group_key_determines_it() {
     let mesh = mesh();
     let tables = format!("WITH keyed AS ({}), t AS ({})", KEYED[0], REGROUPED[0]);

@@ -20,7 +20,7 @@ use datafusion::common::{
     DFSchemaRef, Dependency, FunctionalDependence, FunctionalDependencies, NullEquality, Result as DfResult,
 };
 use datafusion::logical_expr::planner::{PlannedRelation, RelationPlanner, RelationPlannerContext, RelationPlanning};
-use datafusion::logical_expr::utils::passthrough_field_index;
+use datafusion::logical_expr::utils::{grouping_set_to_exprlist, passthrough_field_index};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::sql::sqlparser::ast::TableFactor;
@@ -133,12 +133,14 @@ fn correct(plan: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
 
 /// Returns what holds for the output of an aggregate, if its schema claims more.
 fn true_dependencies(aggregate: &Aggregate) -> Option<FunctionalDependencies> {
-    let keys = aggregate.group_expr.len();
+    // A key that is repeated in `GROUP BY` has only one column in the schema.
+    let group_keys = grouping_set_to_exprlist(&aggregate.group_expr).ok()?;
+    let keys = group_keys.len();
     let all_columns = Vec::from_iter(0..aggregate.schema.fields().len());
     let mut dependencies = aggregate.schema.functional_dependencies().to_vec();
     let mut is_corrected = false;
     for dependency in dependencies.iter_mut().filter(|it| it.source_indices.len() < keys) {
-        let determined = determined_keys(aggregate, dependency);
+        let determined = determined_keys(aggregate, &group_keys, dependency);
         let is_false = dependency.mode == Dependency::Single
             || dependency.target_indices.iter().any(|target| !determined.contains(target));
         if determined.len() < keys && is_false {
@@ -157,9 +159,9 @@ fn true_dependencies(aggregate: &Aggregate) -> Option<FunctionalDependencies> {
 }
 
 /// Returns the positions of the group keys that the sources of a dependency determine in the aggregate's input.
-fn determined_keys(aggregate: &Aggregate, dependency: &FunctionalDependence) -> Vec<usize> {
+fn determined_keys(aggregate: &Aggregate, keys: &[&Expr], dependency: &FunctionalDependence) -> Vec<usize> {
     let input = aggregate.input.schema();
-    let sources = dependency.source_indices.iter().filter_map(|at| aggregate.group_expr.get(*at));
+    let sources = dependency.source_indices.iter().filter_map(|at| keys.get(*at));
     let mut known: BTreeSet<usize> = sources.filter_map(|key| passthrough_field_index(key, input)).collect();
     let valid = || input.functional_dependencies().iter().filter(|it| it.is_valid_across_nulls(input));
     loop {
@@ -177,7 +179,7 @@ fn determined_keys(aggregate: &Aggregate, dependency: &FunctionalDependence) -> 
         let mut columns = key.column_refs().into_iter().map(|column| input.maybe_index_of_column(column));
         !key.is_volatile() && columns.all(|at| at.is_some_and(|at| known.contains(&at)))
     };
-    aggregate.group_expr.iter().enumerate().filter(|(_, key)| is_determined(key)).map(|(at, _)| at).collect()
+    keys.iter().enumerate().filter(|(_, key)| is_determined(key)).map(|(at, _)| at).collect()
 }
 
 /// Returns the schema of a node that derives functional dependencies from its inputs, and does not share theirs.
