@@ -54,17 +54,27 @@ async fn check_chain(steps: &[&str]) {
             format!("{step} ").replace(" S ", &format!(" {table} ")).replace(" S)", &format!(" {table})"))
         };
         tables.push(format!("s{}(k, m, v) AS ({})", at + 1, over(&format!("s{at}"))));
-        mesh.lines(&format!("COPY (WITH t(k, m, v) AS ({}) FROM t) TO 'b/{at}.parquet'", over(&stored))).await;
+        // A rank computes as a BIGINT, but without a cast it would be stored as an unsigned integer.
+        let signed = "SELECT k::BIGINT AS k, m::BIGINT AS m, v::BIGINT AS v FROM t";
+        mesh.lines(&format!("COPY (WITH t(k, m, v) AS ({}) {signed}) TO 'b/{at}.parquet'", over(&stored))).await;
         stored = format!("'b/{at}.parquet'");
     }
     let chain = format!("WITH {} FROM s{} ORDER BY k, m DESC, v", tables.join(", "), steps.len());
-    assert_eq!(mesh.lines(&chain).await, mesh.lines(&format!("FROM {stored} ORDER BY k, m DESC, v")).await, "{chain}");
+    let wanted = mesh.lines(&format!("FROM {stored} ORDER BY k, m DESC, v")).await;
+    assert_eq!(numbers(&mesh.lines(&chain).await), numbers(&wanted), "{chain}");
+}
+
+/// Parses the rows, because an answer shows the quotient of a rank with decimal places.
+fn numbers(lines: &[String]) -> Vec<Vec<Option<f64>>> {
+    let number = |cell: &str| (!cell.is_empty()).then(|| cell.parse().expect(cell));
+    lines.iter().map(|line| line.split(',').map(number).collect()).collect()
 }
 
 #[tokio::test]
 async fn a_chain_of_operators_answers_as_its_stored_steps_do() {
     check_chain(&[STEPS[3], STEPS[7], STEPS[9], STEPS[6]]).await;
     check_chain(&[STEPS[8], STEPS[5], STEPS[15]]).await;
+    check_chain(&[STEPS[19], STEPS[1], STEPS[6], STEPS[17]]).await;
     for seed in seeds::sample_of(12, 0..2_000) {
         let mut random = StdRng::seed_from_u64(seed);
         check_chain(&[(); 4].map(|()| STEPS[random.random_range(0..STEPS.len())])).await;
@@ -139,6 +149,13 @@ async fn only_a_bare_rank_over_a_variable_and_a_division_by_an_estimate_have_fra
         assert_eq!(mesh.lines(&sql).await, [wanted], "{quotient}");
     }
     assert_eq!(mesh.lines("SELECT (count(*) / approx_distinct(i % 4))::DOUBLE FROM range(10) r(i)").await, ["2.5"]);
+}
+
+#[tokio::test]
+async fn a_stored_rank_divides_as_an_unsigned_integer() {
+    let mesh = mesh();
+    mesh.lines("COPY (SELECT row_number() OVER () AS place FROM range(1)) TO 'b/ranks.parquet'").await;
+    assert_eq!(mesh.lines("SELECT place / 2, place::BIGINT / 2 FROM 'b/ranks.parquet'").await, ["0.5000,0"]);
 }
 
 #[tokio::test]
