@@ -178,6 +178,31 @@ def test_a_program_finds_another_peer_in_the_middle_of_a_write(tmp_path: Path, b
     assert printed.split() == ["10", "True", "True"]
 
 
+READER = """
+import os, signal, sys, time
+from pyspark.sql import SparkSession
+pid, struck = int(sys.argv[1]), os.path.abspath("struck")
+spark = SparkSession.builder.master("local[2]").getOrCreate()
+
+def strike(n):
+    if not os.path.exists(struck):
+        open(struck, "w").close()
+        os.kill(pid, signal.SIGTERM)
+        time.sleep(2)
+    return n
+
+spark.udf.register("strike", strike, "long")
+print(spark.sql("SELECT sum(strike(id)) FROM range(10)").first()[0])
+"""
+
+
+def test_a_query_continues_at_another_peer_while_the_first_one_stops(tmp_path: Path) -> None:
+    (tmp_path / "job.py").write_text(READER)
+    with dev(tmp_path, "--allow-exec") as mesh:
+        program = mesh.given(PYSPARK_DRIVER_PYTHON=sys.executable)
+        assert program.run("spark", "submit", "job.py", str(pid_of(mesh, "peer-1"))).split() == ["45"]
+
+
 @pytest.mark.slow
 def test_a_request_that_has_waited_in_a_frozen_peer_changes_nothing(tmp_path: Path) -> None:
     with dev(tmp_path) as mesh, session(mesh.remote) as spark:

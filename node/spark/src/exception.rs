@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use prost::Message;
+use shoal_runtime::Peer;
 use shoal_spark_plan::error_class;
 use shoal_types::Error;
 use tonic::{Code, Status};
@@ -87,6 +88,11 @@ pub(crate) fn retry_if_cut_off(error: Error) -> Error {
         }
         other => other,
     }
+}
+
+/// Makes the client repeat its call at another peer, if the call has failed because this peer is stopping.
+pub(crate) fn retry_if_stopping(peer: &Peer, error: Error) -> Error {
+    if peer.is_stopping() { retry_if_cut_off(error) } else { error }
 }
 
 /// Returns the text of an error: its class if it has one, what happened, and the hint on a line of its own.

@@ -20,7 +20,7 @@ use shoal_spark_plan::unsupported;
 use shoal_types::Result;
 
 use crate::access::{LoopbackAccess, admit};
-use crate::exception::{ErrorReporter, LongErrors, retry_if_cut_off};
+use crate::exception::{ErrorReporter, LongErrors, retry_if_cut_off, retry_if_stopping};
 use crate::grpc::GrpcCall;
 use crate::messages::errors::{FetchErrorDetailsRequest, FetchErrorDetailsResponse};
 use crate::messages::{ReleaseSessionRequest, ReleaseSessionResponse, UserContext};
@@ -126,7 +126,8 @@ impl CallerService {
     /// Answers a call once its changes of the session are stored.
     async fn saving<T, F: Future<Output = Result<T>>>(self, answer: impl FnOnce(Self) -> F) -> Result<T> {
         let opened = self.opened.clone();
-        let answer = answer(self).await;
+        let peer = self.peer.clone();
+        let answer = answer(self).await.map_err(|error| retry_if_stopping(&peer, error));
         if let Some(session) = opened.get() {
             session.save().await.map_err(retry_if_cut_off)?;
         }

@@ -128,6 +128,11 @@ impl Peer {
         self.stopped().await;
     }
 
+    /// Whether the peer has begun to stop, and has left its jobs to other peers.
+    pub fn is_stopping(&self) -> bool {
+        self.services.jobs.is_stopping()
+    }
+
     /// Waits until the peer has stopped; returns why.
     pub async fn stopped(&self) -> StopReason {
         let mut stopped = self.stopped.clone();

@@ -51,7 +51,7 @@ impl CallerService {
             return Err(spark_error("INVALID_HANDLE.FORMAT", "The operation's id and tags are longer than 8 KiB."));
         }
         let host = StreamHost { service: self.service.clone(), user: user_context.unwrap_or_default().user_id };
-        let runner = PlanRunner { peer: self.peer, session: session.clone(), command: None };
+        let runner = PlanRunner { peer: self.peer.clone(), session: session.clone(), command: None };
         let origin = CommandOrigin {
             request_id: request_id(session.id.as_bytes(), id.as_bytes()),
             is_sql: is_sql_command(plan.clone()),
@@ -75,7 +75,7 @@ impl CallerService {
         };
         let operation =
             session.operations.find_or_start(&id, || Operation::start(id.clone(), tags, resumption, work))?;
-        responses(&session, &operation, after)
+        responses(self.peer, &session, &operation, after)
     }
 }
 

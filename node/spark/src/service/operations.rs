@@ -2,13 +2,14 @@
 
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
+use shoal_runtime::Peer;
 use shoal_spark_plan::spark_error;
 use shoal_types::Result;
 use std::sync::Arc;
 
 use super::{CallerService, address};
 use crate::cursor::request_in;
-use crate::exception::retry_if_cut_off;
+use crate::exception::{retry_if_cut_off, retry_if_stopping};
 use crate::messages::execute::{
     ExecutePlanRequest, ExecutePlanResponse, InterruptRequest, InterruptResponse, ReattachExecuteRequest,
     ReleaseExecuteRequest, ReleaseExecuteResponse,
@@ -21,6 +22,7 @@ pub(super) type ResponseStream = BoxStream<'static, Result<ExecutePlanResponse>>
 
 /// Reads an operation's responses, each with the ids that clients check, and after the session is stored.
 pub(super) fn responses(
+    peer: Peer,
     session: &Arc<Session>,
     operation: &Arc<Operation>,
     after: Option<&str>,
@@ -35,7 +37,8 @@ pub(super) fn responses(
         let session = session.clone();
         async move { session.save().await.map_err(retry_if_cut_off).and(response) }
     };
-    Ok(operation.read(after)?.map_ok(with_ids).then(after_saving).boxed())
+    let responses = operation.read(after)?.map_err(move |error| retry_if_stopping(&peer, error));
+    Ok(responses.map_ok(with_ids).then(after_saving).boxed())
 }
 
 impl CallerService {
@@ -44,7 +47,7 @@ impl CallerService {
             request;
         let session = self.session(address(session_id, user_context.clone(), observed_session_id)).await?;
         if let Some(operation) = session.operations.find(&operation_id) {
-            return responses(&session, &operation, last_response_id.as_deref());
+            return responses(self.peer, &session, &operation, last_response_id.as_deref());
         }
         // On this class, a client that has had no response sends its plan again.
         let unknown = || spark_error("INVALID_HANDLE.OPERATION_NOT_FOUND", "This session has no such operation.");
