@@ -34,6 +34,7 @@ mod docs;
 mod durability;
 mod embedded;
 mod faces;
+mod fallback;
 mod features;
 mod floats;
 mod formats;

@@ -97,6 +97,33 @@ impl Target {
         ))
     }
 
+    /// Returns the warning for a command that has found no peer and uses local files, if a peer was probably meant.
+    /// `local_way` says how to ask for local files.
+    pub fn fallback_warning(&self, local_way: &str) -> Option<String> {
+        let home = Home::locate(self.dir.as_deref()).ok()?;
+        let dir = home.dir().display();
+        let (cause, remedy) = if home.library_peer().is_some() {
+            (format!("the peer in '{dir}' is a Rust program, which has no gateway"), "use a guest of its mesh".into())
+        } else if home.has_identity() {
+            (format!("the peer in '{dir}' is down"), format!("start it with 'shoal up -d{}'", home.dir_option()))
+        } else if self.dir.is_some() {
+            (format!("no peer has run in '{dir}'"), "check --dir".into())
+        } else if variable(DIR_VAR).is_some() && home.dir().is_relative() {
+            // An absolute path is often set in advance, for a peer that may never be started.
+            (format!("no peer has run in '{dir}'"), format!("set {DIR_VAR} to an absolute path"))
+        } else {
+            return None;
+        };
+        Some(format!("warning: {cause}, so this command uses local files; {remedy}, or {local_way}"))
+    }
+
+    /// Prints the [warning](Self::fallback_warning), if there is one.
+    pub fn warn_of_fallback(&self, local_way: &str) {
+        if let Some(warning) = self.fallback_warning(local_way) {
+            say(warning);
+        }
+    }
+
     /// A client of the peer that is named, or of the mesh that the user is logged in to.
     fn chosen_client(&self) -> Result<Option<Client>, Failure> {
         if let Some(peer) = self.peer.clone().or_else(|| std::env::var(PEER_VAR).ok()) {

@@ -64,6 +64,7 @@ impl PackagesArgs {
         let client = if self.local { None } else { self.target.client_if_any()? };
         if client.is_none() && !self.local {
             self.target.check_no_stopped_peer("add --local")?;
+            self.target.warn_of_fallback("add --local");
         }
         let mesh = client.map(Failover::new);
         let retention = Retention::Lasting(self.bucket.as_deref().map(BucketName::new).transpose()?);

@@ -179,6 +179,9 @@ impl RunArgs {
                 }
             }
             JobFlags::check_local(&self.job_options())?;
+            if !self.local {
+                self.target.warn_of_fallback("add --local");
+            }
             let embedded = Embedded::start().await?;
             let outcome = interruptible(self.here(&embedded.running.peer, request, options, files), async || {}).await;
             // Waits until what a job has not finished is removed.

@@ -249,8 +249,9 @@ impl SqlArgs {
             false => self.target.client_if_any()?,
         };
         let stopped_peer = self.target.check_no_stopped_peer("add --local").err().filter(|_| client.is_none());
+        let warning = self.target.fallback_warning("add --local").filter(|_| client.is_none() && !self.local);
         let session = Session::new(client, self.local, self.task_memory, self.stdin_format, is_stdin_taken);
-        let session = session.beside_stopped_peer(stopped_peer);
+        let session = session.beside_stopped_peer(stopped_peer).with_fallback_warning(warning);
         let mut terms = self.job.terms();
         terms.is_fresh = self.no_reuse;
         Ok(session.escaping_formulas(self.escape_formulas).with_options(self.job.options(self.timeout), terms))

@@ -243,6 +243,7 @@ impl Place {
         let mesh = self.mesh()?;
         if mesh.is_none() && !self.local {
             self.target.check_no_stopped_peer("add --local")?;
+            self.target.warn_of_fallback("add --local");
         }
         Ok(mesh)
     }

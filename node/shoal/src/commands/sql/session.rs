@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Once, OnceLock};
 
 use shoal_cli::answer::Sink;
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
+use shoal_cli::interrupt::say;
 use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError};
 use shoal_cli::verification::{tell_findings, tell_findings_unknown};
 use shoal_engine::{ScriptStatement, SqlSession, TransactionControl};
@@ -30,6 +31,9 @@ pub(super) struct Session {
     is_local: bool,
     /// The refusal of a write, if this machine's peer is down.
     stopped_peer: Option<Failure>,
+    /// The warning that local files are used in place of the mesh. The first statement that runs prints it.
+    fallback_warning: Option<String>,
+    warn_once: Once,
     task_memory: u64,
     /// Whether the process ends after one statement.
     is_single: bool,
@@ -71,6 +75,8 @@ impl Session {
             client,
             is_local,
             stopped_peer: None,
+            fallback_warning: None,
+            warn_once: Once::new(),
             task_memory,
             is_single: false,
             escapes_formulas: false,
@@ -93,6 +99,10 @@ impl Session {
 
     pub(super) fn beside_stopped_peer(self, stopped_peer: Option<Failure>) -> Self {
         Self { stopped_peer, ..self }
+    }
+
+    pub(super) fn with_fallback_warning(self, fallback_warning: Option<String>) -> Self {
+        Self { fallback_warning, ..self }
     }
 
     pub(super) fn with_options(self, options: JobOptions, terms: JobTerms) -> Self {
@@ -277,6 +287,9 @@ impl Session {
         JobFlags::check_local(&options)?;
         self.check_local_write(statement)?;
         self.check_local_read(statement)?;
+        if let Some(warning) = &self.fallback_warning {
+            self.warn_once.call_once(|| say(warning));
+        }
         let start = async || match self.is_single {
             true => Embedded::for_one_query(Arc::clone(&self.pipes) as _).await,
             false => Embedded::with_files(Arc::clone(&self.pipes) as _).await,
