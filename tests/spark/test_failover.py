@@ -188,6 +188,7 @@ def strike(n):
     if not os.path.exists(struck):
         open(struck, "w").close()
         os.kill(pid, signal.SIGTERM)
+        # The query must still be running when the peer handles the signal.
         time.sleep(2)
     return n
 
