@@ -56,7 +56,7 @@ impl Mesh {
     }
 
     /// Takes copies from a host behind its back; so many at most.
-    fn take(&self, host: u32, most: usize) -> Vec<ChunkId> {
+    pub(super) fn take(&self, host: u32, most: usize) -> Vec<ChunkId> {
         let store = self.world.state().hosts[host as usize].running.as_ref().unwrap().store.clone();
         let taken = store.chunk_list(None, most).unwrap();
         taken.iter().for_each(|chunk| store.chunk_delete(*chunk).unwrap());

@@ -119,6 +119,54 @@ fn repair_takes_a_near_source() {
 }
 
 #[test]
+fn far_holders_soon_send_what_the_near_source_lacks() {
+    mesh("peers = 4\nlatecomers = 1\nzones = 2\nreplicas = 2\n[[site]]\nzones = ['zone-1']", async |mesh| {
+        mesh.put_twenty_chunks().await;
+        assert_eq!(mesh.take(1, 20).len(), 20);
+        mesh.world.release(HostId(3));
+        // Less than the minute for which far holders wait for a source.
+        mesh.pass(50 * SECOND).await;
+        assert!(!mesh.peer(0).layout().unwrap().is_joint());
+        assert_eq!((mesh.copies_on(1) + mesh.copies_on(3), mesh.crossed() / CHUNK), (20, 20));
+    });
+}
+
+#[test]
+fn far_holders_wait_for_a_source_that_sends_slowly() {
+    // A chunk takes 13 s on this line, which is longer than near holders wait. Probes queue behind it.
+    mesh("peers = 4\nlatecomers = 1\nzones = 4\n[[site]]\nzones = ['zone-3']\nbandwidth = '1250 kB'", async |mesh| {
+        mesh.put(0, "b/x", 1).await;
+        mesh.crossed();
+        mesh.world.release(HostId(3));
+        mesh.pass(120 * SECOND).await;
+        assert!(mesh.copies_on(3) > 2 && !mesh.peer(0).layout().unwrap().is_joint());
+        assert_eq!(mesh.crossed() / CHUNK, mesh.copies_on(3), "each crosses once");
+    });
+}
+
+/// Six peers join after a partition has made writes fail. Every peer is at a site of its own.
+fn check_join_after_failed_writes(seed: u64) {
+    let text = "peers = 9\nlatecomers = 6\nreplicas = 2\nduration = '15s'\nheal = '3m'\nnetwork.latency = '10ms'\n\
+                [workload]\ndata = '0 B'\nclients = 14\nthink = '50ms'\nnames = 16\n\
+                [[fault]]\nkind = 'partition'\nat = '500ms'\nfor = '13s'\npeers = [0]\n\
+                [[fault]]\nkind = 'join'\nat = '8s'\n\
+                [[fault]]\nkind = 'disk-slow'\nat = '13300ms'\nfor = '1500ms'\npeers = [0]\ntimes = 300.0";
+    let report = Simulation::new(Scenario::parse(text).unwrap(), seed).run().unwrap();
+    assert!(report.violations.is_empty(), "seed {seed}: {:?}", report.violations);
+}
+
+#[test]
+fn a_join_settles_after_failed_writes() {
+    check_join_after_failed_writes(2033);
+}
+
+#[test]
+#[ignore = "slow: many seeds"]
+fn a_join_settles_after_failed_writes_with_many_seeds() {
+    (2034..=2052).for_each(check_join_after_failed_writes);
+}
+
+#[test]
 fn all_repair_between_sites_keeps_to_the_rate_until_that_is_lifted() {
     mesh("peers = 4\nlatecomers = 1\nzones = 4\n[[site]]\nzones = ['zone-3']", async |mesh| {
         let set_rate = async |rate| {

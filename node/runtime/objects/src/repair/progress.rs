@@ -57,6 +57,11 @@ impl RecoveryTracker {
     }
 }
 
+/// Whether the peer that reports these statistics is sending copies, or has yet to finish its scan.
+pub(super) fn has_copies_to_send(stats: &RecoveryStats) -> bool {
+    stats.copies_missing > 0 || stats.chunks_looked_at == 0 || stats.chunks_looked_at < stats.chunks_held
+}
+
 impl Repair {
     /// How far this peer is with sending chunks to their owners.
     pub fn recovery(&self) -> Option<RecoveryStats> {
@@ -97,6 +102,15 @@ mod tests {
         assert_eq!(progress.moving(seconds(5)), Some(RecoveryStats { since_ms: 1_000, ..RecoveryStats::default() }));
         progress.end();
         assert_eq!(progress.moving(seconds(6)), None);
+    }
+
+    #[test]
+    fn a_peer_has_copies_to_send_until_its_scan_has_ended_and_none_is_missing() {
+        let is_busy = |chunks_looked_at, chunks_held, copies_missing| {
+            has_copies_to_send(&RecoveryStats { chunks_looked_at, chunks_held, copies_missing, ..Default::default() })
+        };
+        assert!(is_busy(0, 0, 0) && is_busy(1_000, 1_500, 0) && is_busy(1_500, 1_500, 1));
+        assert!(!is_busy(1_500, 1_500, 0));
     }
 
     #[test]

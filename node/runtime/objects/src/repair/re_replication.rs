@@ -1,6 +1,6 @@
 //! Scans the chunks here, finds owners that lack a copy, and sends it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -16,6 +16,7 @@ use crate::chunks::guard;
 use crate::chunks::transfer::TransferCause;
 use crate::repair::Repair;
 use crate::repair::merkle_diff::MerkleDiff;
+use crate::repair::progress::has_copies_to_send;
 use crate::repair::scheduler::is_of_a_disk;
 use crate::repair::skipped_targets::SkippedTargets;
 use crate::repair::source::{select_near_source, select_source};
@@ -31,7 +32,8 @@ const PAGE: usize = 1_000;
 /// these without progress, this peer sends it.
 const OTHERS_WAIT_TICKS: [u32; 3] = [5, 10, 20];
 
-/// The same if only far owners lack copies. Those take longer, and a needless one costs more.
+/// The same if only far owners lack copies, and a source may still be sending. Those take
+/// longer, and a needless one costs more.
 const FAR_OTHERS_WAIT_TICKS: [u32; 8] = [5, 10, 20, 25, 40, 50, 50, 100];
 
 /// The longest wait for the site of a new owner, in ticks.
@@ -92,17 +94,20 @@ impl ReplicationScan<'_> {
                 })
                 .await?;
             let Some((last, _)) = page.last().copied() else {
+                // Chunks that arrived behind the scan are not part of it.
+                self.repair.progress.note(|moving| moving.chunks_held = moving.chunks_looked_at);
                 return self.bring_left(of_others).await;
             };
             after = Some(last);
             self.require_present()?;
             let missing = self.missing(self.wanted(&page)).await?;
+            self.await_sites(&missing).await;
             self.repair.progress.note(|moving| {
                 moving.chunks_looked_at += page.len() as u64;
                 moving.chunks_held = held.max(moving.chunks_looked_at);
             });
-            self.await_sites(&missing).await;
-            let (ours, others): (Vec<_>, Vec<_>) = missing.into_iter().partition(|missing| self.is_source(missing));
+            let is_ours = |missing: &MissingReplica| self.source_of(missing) == Some(self.repair.me);
+            let (ours, others): (Vec<_>, Vec<_>) = missing.into_iter().partition(is_ours);
             self.bring(ours).await?;
             of_others.extend(others);
             if of_others.len() >= LEFT_TO_OTHERS_MAX {
@@ -121,13 +126,30 @@ impl ReplicationScan<'_> {
         }
     }
 
-    /// Whether this peer is the one that sends a missing copy.
-    fn is_source(&self, missing: &MissingReplica) -> bool {
+    /// The peer that should send a missing copy.
+    fn source_of(&self, missing: &MissingReplica) -> Option<PeerId> {
         let MissingReplica { owner, chunk, copies, .. } = *missing;
         let living = self.owners(chunk, copies, self.absent);
         let (owners, gone) = (self.layout.owners_of(chunk, copies), &self.absent.gone);
         let near = select_near_source(&owners, gone, owner, &self.repair.sites());
-        near.or_else(|| select_source(&owners, &living, gone, owner)) == Some(self.repair.me)
+        near.or_else(|| select_source(&owners, &living, gone, owner))
+    }
+
+    /// Whether the sources of these copies have all finished sending. A source does not
+    /// send a chunk that it lacked during its scan, as after a failed write.
+    async fn have_sources_finished(&self, missing: &[MissingReplica]) -> bool {
+        // Under a settled layout, a source that is still scanning may report nothing.
+        if !self.layout.is_joint() {
+            return false;
+        }
+        let sources: BTreeSet<PeerId> = missing.iter().filter_map(|missing| self.source_of(missing)).collect();
+        for source in sources.into_iter().filter(|source| *source != self.repair.me) {
+            match self.repair.call(source, Request::RecoveryStats).await {
+                Ok(Response::RecoveryStats(stats)) if !stats.as_ref().is_some_and(has_copies_to_send) => {}
+                _ => return false,
+            }
+        }
+        true
     }
 
     /// An error if the layout has changed, or a member with data has gone: its chunks
@@ -227,13 +249,20 @@ impl ReplicationScan<'_> {
         self.repair.blocking(move || missing.into_iter().map(sized).collect()).await
     }
 
+    /// Whether the long waits apply to an owner. The copies for a newcomer may fill its link
+    /// before it is measured, so it counts as far until it is known to be near.
+    fn counts_as_far(&self, owner: PeerId) -> bool {
+        if self.layout.is_joint() { !self.repair.is_near(owner) } else { self.repair.is_far(owner) }
+    }
+
     /// The copies that are still missing once other peers make no progress with them.
     /// All holders start at the same time, and each would send every copy.
     async fn left_by_others(&self, mut missing: Vec<MissingReplica>) -> Result<Vec<MissingReplica>> {
-        let mut waited = 0;
+        let (mut waited, mut are_sources_finished) = (0, false);
         while self.is_patient.load(Ordering::Relaxed) && !missing.is_empty() {
-            let are_far = missing.iter().all(|missing| self.repair.is_far(missing.owner));
-            let waits: &[u32] = if are_far { &FAR_OTHERS_WAIT_TICKS } else { &OTHERS_WAIT_TICKS };
+            let are_far = missing.iter().all(|missing| self.counts_as_far(missing.owner));
+            let waits: &[u32] =
+                if are_far && !are_sources_finished { &FAR_OTHERS_WAIT_TICKS } else { &OTHERS_WAIT_TICKS };
             let Some(ticks) = waits.get(waited) else {
                 // They do not send others of this round, either.
                 self.is_patient.store(false, Ordering::Relaxed);
@@ -241,6 +270,9 @@ impl ReplicationScan<'_> {
             };
             self.repair.ports.clock.sleep(self.repair.config.timing.tick * *ticks).await;
             self.require_present()?;
+            // Asked before the owners, so that a source's last copies are seen to have arrived.
+            let is_overdue = are_far && waited + 1 >= OTHERS_WAIT_TICKS.len();
+            are_sources_finished = is_overdue && self.have_sources_finished(&missing).await;
             let mut wanted: BTreeMap<PeerId, Vec<(ChunkId, ReplicationFactor)>> = BTreeMap::new();
             for MissingReplica { owner, chunk, copies, .. } in &missing {
                 wanted.entry(*owner).or_default().push((*chunk, *copies));
