@@ -75,6 +75,8 @@ fn a_client_outlasts_three_of_its_peers_and_finished_programs_are_not_run_again(
     let mut stderr = client.stderr.take().unwrap();
     let mut victim = 0;
     for kill in 0..3 {
+        // Deaths at the same point of a task are the sign of a task that kills its peer.
+        std::thread::sleep(std::time::Duration::from_secs(kill));
         mesh.peers[victim].kill();
         let next = asked_next(&mut stderr);
         let other = mesh.peers.iter().position(|peer| peer.gateway == next).unwrap();
