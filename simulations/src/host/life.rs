@@ -115,6 +115,7 @@ impl World {
             let host = &state.hosts[id.index()];
             (host.id, host.incarnations, host.slowness.clone())
         };
+        self.state().ledger.layouts.restarted(peer);
         let store: Arc<dyn Store> = match LocalStore::open(disk, store_config(peer, number)) {
             Ok(store) => Arc::new(WitnessedStore::new(self.clone(), id, Arc::new(store))),
             Err(error) => {

@@ -18,7 +18,8 @@ const SAMPLES: u64 = 4;
 
 /// A version of the layout is the same wherever it is seen, in force or on
 /// disk, peers with the same version give the same owners to every key, and no
-/// peer goes back to an earlier one.
+/// peer goes back to an earlier one. Only a version that its disk has refused
+/// may be forgotten at a restart.
 #[derive(Default)]
 pub(crate) struct SameOwners {
     turns: Turns,
@@ -36,7 +37,8 @@ impl Invariant for SameOwners {
             let Some(layout) = peer.layout() else {
                 continue;
             };
-            let wrong = world.state().ledger.layouts.seen(peer.id(), Place::InForce, &layout);
+            let place = if peer.is_layout_unstored() { Place::Unstored } else { Place::InForce };
+            let wrong = world.state().ledger.layouts.seen(peer.id(), place, &layout);
             if let Some(wrong) = wrong.filter(|_| world.state().ledger.copies.is_reliable(host)) {
                 world.violate(self.name(), &[host], format!("{host}: {wrong}"));
             }

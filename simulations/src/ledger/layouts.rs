@@ -16,7 +16,19 @@ pub(crate) struct Layouts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Place {
     InForce,
+    /// In force only in memory, because the disk has refused it.
+    Unstored,
     OnDisk,
+}
+
+impl Place {
+    /// The places whose latest layouts must not be newer than one that is seen here.
+    fn bounded_by(self) -> &'static [Self] {
+        match self {
+            Self::InForce | Self::Unstored => &[Self::InForce, Self::Unstored],
+            Self::OnDisk => &[Self::OnDisk],
+        }
+    }
 }
 
 impl Layouts {
@@ -27,7 +39,8 @@ impl Layouts {
         if last.is_some_and(|last| Arc::ptr_eq(last, layout)) {
             return None;
         }
-        let back = last.filter(|last| last.mesh == layout.mesh && last.version > layout.version);
+        let mut earlier = place.bounded_by().iter().filter_map(|place| self.last.get(&(peer, *place)));
+        let back = earlier.find(|last| last.mesh == layout.mesh && last.version > layout.version);
         let back = back.map(|last| format!("it was in layout {} and is back in {}", last.version, layout.version));
         self.last.insert((peer, place), layout.clone());
         let known = self.values.entry((layout.mesh, layout.version)).or_insert_with(|| layout.clone());
@@ -46,6 +59,12 @@ impl Layouts {
     pub(crate) fn left(&mut self, peer: PeerId) {
         self.last.remove(&(peer, Place::OnDisk));
         self.last.remove(&(peer, Place::InForce));
+        self.last.remove(&(peer, Place::Unstored));
+    }
+
+    /// A new process starts, which cannot know a layout that the disk has refused.
+    pub(crate) fn restarted(&mut self, peer: PeerId) {
+        self.last.remove(&(peer, Place::Unstored));
     }
 
     /// The value that everyone has of a version.
@@ -109,5 +128,25 @@ mod tests {
         layouts.left(other);
         assert_eq!(layouts.seen(other, Place::InForce, &layout(1, &[1, 2])), None);
         assert_eq!(layouts.newest().unwrap().version, 1, "one alone is no mesh");
+    }
+
+    #[test]
+    fn a_peer_may_forget_only_an_unstored_layout_and_only_at_a_restart() {
+        let peer = PeerId::from_bytes([1; 32]);
+        let goes_back = |third: Place, restarts: bool, then: Place, version: u64| {
+            let mut layouts = Layouts::default();
+            assert_eq!(layouts.seen(peer, Place::InForce, &layout(2, &[1])), None);
+            assert_eq!(layouts.seen(peer, third, &layout(3, &[1])), None);
+            if restarts {
+                layouts.restarted(peer);
+            }
+            layouts.seen(peer, then, &layout(version, &[1])).is_some()
+        };
+        for then in [Place::InForce, Place::Unstored] {
+            assert!(!goes_back(Place::Unstored, true, then, 2));
+            assert!(goes_back(Place::Unstored, true, then, 1));
+            assert!(goes_back(Place::Unstored, false, then, 2));
+            assert!(goes_back(Place::InForce, true, then, 2));
+        }
     }
 }

@@ -159,6 +159,12 @@ impl Peer {
         self.services.layout().map(|layout| layout.layout().clone())
     }
 
+    /// Whether the disk has refused [`Peer::layout`]. This peer does not vote under it, and forgets it at a restart.
+    #[doc(hidden)]
+    pub fn is_layout_unstored(&self) -> bool {
+        self.services.disks.is_layout_unstored()
+    }
+
     /// The owners of a chunk by the layout in force here, the present ones first.
     pub fn owners_of_chunk(&self, chunk: ChunkId) -> Vec<PeerId> {
         self.services.layout().map_or_else(Vec::new, |layout| layout.owners(chunk).all())

@@ -3,6 +3,9 @@
 use shoal_types::RoleChange;
 
 use super::*;
+use crate::faults::{Direction, Partition};
+use crate::invariants::{self, Moment};
+use crate::scenario::Share;
 
 const SICK: u32 = 1;
 
@@ -65,6 +68,41 @@ fn a_mesh_with_a_sick_disk_takes_puts_and_a_newcomer_and_the_member_recovers_wit
             assert_eq!(trial.world.state().hosts[SICK as usize].incarnations, incarnations, "{sickness:?}");
             trial.strike(Crash { by: Death::Kill, within_changes: 0 }, &[2], None);
             assert_eq!(trial.put(0, "t/voted", 10).await.0, Ok(()), "{sickness:?}: the quorum needs its vote");
+        });
+    }
+}
+
+#[test]
+fn a_sick_member_restarts_with_the_layout_that_it_has_stored_and_catches_up() {
+    for sickness in ALL {
+        trial_of(Scenario { peers: 4, latecomers: 1, ..scenario() }, |trial| async move {
+            let mut same_owners = invariants::all().into_iter().find(|found| found.name() == "same-owners").unwrap();
+            let version = |host| trial.peer(host).layout().unwrap().version;
+            let first = version(SICK);
+            same_owners.check(&trial.world, Moment::Tick);
+
+            set(&trial, SICK, sickness, true);
+            trial.strike(Join { within: Span(ms(1)) }, &[3], None);
+            trial.seconds(60).await;
+            let (latest, is_unstored) = (version(SICK), matches!(sickness, Sickness::ReadOnly | Sickness::Hanging));
+            assert!(latest > first, "{sickness:?}");
+            assert_eq!(trial.peer(SICK).is_layout_unstored(), is_unstored, "{sickness:?}");
+            same_owners.check(&trial.world, Moment::Tick);
+            assert_eq!(trial.put(SICK, "t/small", 10).await.0, Ok(()), "{sickness:?}");
+
+            // The partition keeps it from learning the layout again at once.
+            trial.strike(Partition { direction: Direction::Both, links: Share(1.0) }, &[SICK], Some(30));
+            trial.world.crash(HostId(SICK), Death::Power);
+            set(&trial, SICK, sickness, false);
+            trial.world.start(HostId(SICK));
+            trial.seconds(1).await;
+            assert_eq!(version(SICK), if is_unstored { first } else { latest }, "{sickness:?}");
+            same_owners.check(&trial.world, Moment::Tick);
+
+            trial.seconds(90).await;
+            assert_eq!(version(SICK), version(0), "{sickness:?}");
+            assert_eq!(trial.get(SICK, "t/small").await.0.map(|bytes| bytes.len()), Ok(10), "{sickness:?}");
+            assert!(checkup(&trial, 0).await.is_full(), "{sickness:?}");
         });
     }
 }
