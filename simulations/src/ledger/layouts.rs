@@ -35,14 +35,13 @@ impl Layouts {
     /// A peer has this one there; what is wrong with that, if anything is.
     pub(crate) fn seen(&mut self, peer: PeerId, place: Place, layout: &Arc<Layout>) -> Option<String> {
         self.seen += 1;
-        let last = self.last.get(&(peer, place));
-        if last.is_some_and(|last| Arc::ptr_eq(last, layout)) {
-            return None;
-        }
         let mut earlier = place.bounded_by().iter().filter_map(|place| self.last.get(&(peer, *place)));
         let back = earlier.find(|last| last.mesh == layout.mesh && last.version > layout.version);
         let back = back.map(|last| format!("it was in layout {} and is back in {}", last.version, layout.version));
-        self.last.insert((peer, place), layout.clone());
+        let last = self.last.insert((peer, place), layout.clone());
+        if last.is_some_and(|last| Arc::ptr_eq(&last, layout)) {
+            return back;
+        }
         let known = self.values.entry((layout.mesh, layout.version)).or_insert_with(|| layout.clone());
         let differs = (known != layout).then(|| {
             let (version, mesh) = (layout.version, layout.mesh.short());
@@ -133,14 +132,15 @@ mod tests {
     #[test]
     fn a_peer_may_forget_only_an_unstored_layout_and_only_at_a_restart() {
         let peer = PeerId::from_bytes([1; 32]);
-        let goes_back = |third: Place, restarts: bool, then: Place, version: u64| {
+        let goes_back = |third: Place, restarts: bool, then: Place, version: usize| {
             let mut layouts = Layouts::default();
-            assert_eq!(layouts.seen(peer, Place::InForce, &layout(2, &[1])), None);
-            assert_eq!(layouts.seen(peer, third, &layout(3, &[1])), None);
+            let versions = [1, 2, 3].map(|version| layout(version, &[1]));
+            assert_eq!(layouts.seen(peer, Place::InForce, &versions[1]), None);
+            assert_eq!(layouts.seen(peer, third, &versions[2]), None);
             if restarts {
                 layouts.restarted(peer);
             }
-            layouts.seen(peer, then, &layout(version, &[1])).is_some()
+            layouts.seen(peer, then, &versions[version - 1]).is_some()
         };
         for then in [Place::InForce, Place::Unstored] {
             assert!(!goes_back(Place::Unstored, true, then, 2));
