@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the command 'shoal' from the files of a release. Run it again to upgrade.
+# Installs the command 'shoal' from the files of a release. Run it again to replace the command.
 set -eu
 
 usage() {
@@ -124,6 +124,8 @@ check_binary() {
 
 report() {
   echo "installed $version as $dir/shoal"
+  [ "$replaced" = "$version" ] ||
+    echo "note: it replaces $replaced; stop all peers of a mesh before you start any with it: see docs/operate/upgrade.md"
   first=$(command -v shoal || true)
   case :$PATH: in
     *:"$dir":* | *:"$dir"/:*)
@@ -162,6 +164,7 @@ main() {
   choose_binary
   fetch "$name" "try again, and check that the file lies beside SHA256SUMS"
   check_binary
+  replaced=$("$dir/shoal" --version 2>/dev/null </dev/null) || replaced=$version
   mv -f "$scratch/$name" "$dir/shoal"
   report
   install_manual

@@ -33,6 +33,12 @@ spec:
   # The first pod has formed the mesh before the second starts.
   podManagementPolicy: OrderedReady
   minReadySeconds: 15
+  # Peers of two releases may refuse each other, so a new image replaces no pod by itself. Use upgrade.sh.
+  updateStrategy:
+    type: OnDelete
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
   selector:
     matchLabels:
       app.kubernetes.io/name: shoal
@@ -60,7 +66,7 @@ spec:
               app.kubernetes.io/name: shoal
       containers:
         - name: shoal
-          image: shoal:0.6.0
+          image: shoal:0.7.0
           command:
             - tini
             - --

@@ -148,6 +148,13 @@ def test_a_command_that_the_shell_would_not_find_is_pointed_out(machine: Machine
     assert f"{machine.tools}/shoal comes before it" in machine.install(machine.release, f"--dir={folder}", path=folder)
 
 
+def test_another_release_comes_with_the_step_for_its_peers(machine: Machine) -> None:
+    machine.install(machine.release)
+    assert "stop all peers" not in machine.install(machine.release)
+    machine.publish({NAME: BINARY.replace(b"1.2.3", b"1.3.0")})
+    assert "it replaces shoal 1.2.3; stop all peers" in machine.install(machine.release)
+
+
 def test_a_running_binary_is_replaced_and_goes_on(machine: Machine) -> None:
     machine.publish({NAME: Path(need("bash")).read_bytes()})
     machine.install(machine.release)

@@ -113,6 +113,7 @@ resource "aws_launch_template" "peer" {
   }
 }
 
+# A new launch template affects only new machines. Add no instance refresh: a peer's data is on its root disk.
 resource "aws_autoscaling_group" "peers" {
   name                = var.name
   vpc_zone_identifier = var.subnet_ids
@@ -160,6 +161,11 @@ resource "aws_autoscaling_group" "peers" {
 
   timeouts {
     delete = "${var.handover_seconds + 600}s"
+  }
+
+  # Replacing the group would delete all data. To destroy the mesh, remove this block.
+  lifecycle {
+    prevent_destroy = true
   }
 }
 

@@ -15,7 +15,7 @@ variable "secret_arn" {
 }
 
 variable "binary" {
-  description = "The shoal binary in S3: the file shoal-VERSION-x86_64-linux of a release, with its sum from SHA256SUMS."
+  description = "The shoal binary in S3: the file shoal-VERSION-x86_64-linux of a release, with its sum from SHA256SUMS. Only new machines fetch it: upgrade the others with deploy/upgrade.sh."
   type        = object({ bucket = string, key = string, sha256 = string })
 }
 

@@ -85,6 +85,8 @@ resource "azurerm_linux_virtual_machine_scale_set" "peers" {
   eviction_policy     = var.spot_peers ? "Delete" : null
   admin_username      = "azureuser"
   custom_data         = base64encode(module.machine.cloud_init)
+  # A new binary, size or option affects only new machines.
+  upgrade_mode = "Manual"
   # Surplus machines would join, take data, and be deleted without notice.
   overprovision = false
   # One placement group holds 100 machines at most.
@@ -135,6 +137,11 @@ resource "azurerm_linux_virtual_machine_scale_set" "peers" {
   }
 
   depends_on = [azurerm_role_assignment.start]
+
+  # Replacing the scale set would delete all data. To destroy the mesh, remove this block.
+  lifecycle {
+    prevent_destroy = true
+  }
 }
 
 output "principal_id" {

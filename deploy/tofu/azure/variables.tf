@@ -26,7 +26,7 @@ variable "secret" {
 }
 
 variable "binary" {
-  description = "The shoal binary as a blob: the file shoal-VERSION-x86_64-linux of a release, with its sum from SHA256SUMS."
+  description = "The shoal binary as a blob: the file shoal-VERSION-x86_64-linux of a release, with its sum from SHA256SUMS. Only new machines fetch it: upgrade the others with deploy/upgrade.sh."
   type        = object({ storage_account_id = string, container = string, name = string, sha256 = string })
 }
 
@@ -42,7 +42,7 @@ variable "peers" {
 }
 
 variable "spot_peers" {
-  description = "Whether the members are spot machines. Choose at the start: a change replaces them all, with their data."
+  description = "Whether the members are spot machines. Choose at the start: a change would replace them all, and is refused."
   type        = bool
   default     = true
 }
