@@ -20,15 +20,11 @@ from .conftest import PATIENCE_SECONDS, LocalMesh
 
 
 class FragileMesh:
-    """Five peers. The second refuses connections; the others tell a status, and hang up on any work.
-
-    Those in ``older`` refuse query parameters, as peers of version 0.2 do.
-    """
+    """Five peers. The second refuses connections; the others tell a status, and hang up on any work."""
 
     def __init__(self, status: dict[str, Any]) -> None:
         self.asked: list[int] = []
         self.paths: list[str] = []
-        self.older: list[str] = []
         mesh = self
 
         class Peer(BaseHTTPRequestHandler):
@@ -42,18 +38,8 @@ class FragileMesh:
                 self.wfile.write(body)
 
             def do_POST(self) -> None:
-                port = self.connection.getsockname()[1]
-                if f"127.0.0.1:{port}" not in mesh.older or "?" not in self.path:
-                    mesh.asked.append(port)
-                    mesh.paths.append(self.path)
-                    return
-                self.rfile.read(int(self.headers["Content-Length"]))
-                error = {"kind": "invalid", "message": "POST /v1/sql takes no parameter 'request_id'", "hint": ""}
-                body = json.dumps({"error": error}).encode()
-                self.send_response(400)
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
+                mesh.asked.append(self.connection.getsockname()[1])
+                mesh.paths.append(self.path)
 
             def log_message(self, *_: Any) -> None:
                 pass
@@ -94,27 +80,6 @@ def test_a_write_is_sent_again_under_its_id(fragile: FragileMesh) -> None:
         shoal.connect(fragile.gateways[0]).sql(INSERT)
     first, again = fragile.paths
     assert "request_id=" in first and again == f"{first}&resent=true"
-
-
-@pytest.mark.parametrize(
-    ("older", "sql", "detach", "said", "asked"),
-    [
-        (slice(0, 5), "SELECT 1", False, "two peers", 2),
-        (slice(0, 5), "SELECT 1", True, "is older than", 0),
-        (slice(0, 1), INSERT, False, "is unknown", 1),
-        (slice(1, 5), INSERT, False, "is unknown", 1),
-    ],
-)
-def test_older_peers_get_ordinary_jobs_and_no_write_twice(
-    fragile: FragileMesh, older: slice, sql: str, detach: bool, said: str, asked: int
-) -> None:
-    fragile.older = fragile.gateways[older]
-    mesh = shoal.connect(fragile.gateways[0])
-    with pytest.raises(shoal.Error, match=said):
-        mesh.sql(sql, detach=True) if detach else mesh.sql(sql)
-    line = [command(), "sql", sql, "--peer", fragile.gateways[0], *["--detach"] * detach]
-    ended = subprocess.run(line, capture_output=True, text=True, check=False)
-    assert said in ended.stderr and len(fragile.asked) == 2 * asked, ended.stderr
 
 
 @pytest.mark.parametrize(

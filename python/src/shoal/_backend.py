@@ -113,6 +113,10 @@ class Backend(ABC):
         """Brings bytes to where workers get them; gives their name there."""
 
     @abstractmethod
+    def _has_blob(self, name: str) -> bool:
+        """Whether they are still there."""
+
+    @abstractmethod
     def _remove_blob(self, name: str) -> None:
         """Removes them, if it can."""
 
@@ -144,11 +148,5 @@ class Backend(ABC):
 
 def _tables_of(gateway: Gateway, query: str) -> list[str]:
     """The tables that a query names, as the engine reads it. One that a parameter names is `$name`."""
-    try:
-        tables: list[str] = gateway.json("POST", "sql/tables", send={"sql": query})["tables"]
-    except Error as error:
-        if error.kind != "not_found":
-            raise
-        hint = "update the peer; or rename the variable, if the query does not mean it"
-        raise Error("the peer is older than this package, and takes no frames", hint) from None
+    tables: list[str] = gateway.json("POST", "sql/tables", send={"sql": query})["tables"]
     return tables

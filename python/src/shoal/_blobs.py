@@ -8,6 +8,7 @@ import threading
 import uuid
 import weakref
 from collections import deque
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -71,8 +72,6 @@ class BlobStore:
         #: A finalizer may run anywhere, so it only notes the name.
         self._unwanted: deque[str] = deque()
         self._stored: set[str] = set()
-        #: False for a peer of 0.2.0, to which each job brings its files.
-        self.is_usable = True
 
     def name_of(self, blob: Blob) -> str:
         """Where a blob is stored: an object, or without a mesh the path of a file."""
@@ -86,10 +85,10 @@ class BlobStore:
                 weakref.finalize(blob, self._unwanted.append, name).atexit = False
             return name
 
-    def forget(self, message: str) -> bool:
-        """Forgets a blob that an error names: somebody has removed it. Returns whether there is one."""
+    def forget_lost(self, blobs: Iterable[Blob]) -> bool:
+        """Forgets those of the blobs that somebody has removed. Returns whether there is one."""
         with self._turn:
-            lost = [blob for blob, name in self._names.items() if name in message]
+            lost = [its for its in blobs if its in self._names and not self._session._has_blob(self._names[its])]
             for blob in lost:
                 del self._names[blob]
             return bool(lost)

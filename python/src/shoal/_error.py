@@ -10,13 +10,6 @@ from typing import Any
 _PLACE = re.compile(r"\(line (\d+), column (\d+)\)$")
 _CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 
-#: The codes that this package acts on, and their messages at peers before 0.5.0, which send no codes.
-_EARLIER = [
-    ("unknown_outcome", r"(?s).*whether the change was made is unknown"),
-    ("unknown_parameter", r"POST /v1/\S* takes no parameter '"),
-    ("unknown_route", r"there is nothing at /v1/"),
-]
-
 
 class Error(Exception):
     """A request that failed.
@@ -66,13 +59,17 @@ def unknown_outcome(cause: str, hint: str, kind: str = "invalid") -> Error:
     return error
 
 
+def reworded(error: Error, message: str, hint: str) -> Error:
+    """Returns an error with the same kind and code, and another text."""
+    other = Error(message, hint, error.kind)
+    other.code = error.code
+    return other
+
+
 def error_of(view: Mapping[str, Any], query: str | None = None) -> Error:
     """The error that a peer tells as JSON."""
     error = Error(str(view.get("message", "")), str(view.get("hint", "")), str(view.get("kind", "bug")), query)
-    error.code = view.get("code") or next((code for code, words in _EARLIER if re.match(words, error.message)), None)
-    # This package asks only for routes that its own release has.
-    if error.code == "unknown_route":
-        error.hint = "that peer may run an earlier release, as shoal status shows: upgrade it"
+    error.code = view.get("code")
     return error
 
 

@@ -153,6 +153,9 @@ class Folder(Session):
 
         return str((cache if bucket is None else keep_lasting(cache, files)) / files[-1])
 
+    def _has_blob(self, name: str) -> bool:
+        return os.path.exists(name)
+
     def _remove_blob(self, name: str) -> None:
         _unlink(name)
 

@@ -7,7 +7,6 @@ import json
 import os
 import tempfile
 import threading
-import time
 import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack
@@ -303,13 +302,7 @@ class Mesh(Session):
         return name
 
     def _peer_platforms(self) -> Sequence[Mapping[str, Any]]:
-        try:
-            return list(self._json("GET", "platforms").values())
-        except Error as error:
-            # Releases before 0.6.0 report none.
-            if error.code != "unknown_route":
-                raise
-            return ()
+        return list(self._json("GET", "platforms").values())
 
     def _store_packages(self, cache: Path, files: Sequence[str], bucket: str | None) -> str:
         def is_stored(name: str) -> bool:
@@ -326,13 +319,21 @@ class Mesh(Session):
         return f"{folder}/{files[-1]}"
 
     def _frames_folder(self) -> str:
-        """A key that reaches only some buckets uses its scratch folder, or at a peer of 0.3.0 the first of them."""
+        """A key that cannot write to all buckets uses its scratch folder."""
         if self._frames is None:
-            key = self._json("GET", "key")
-            buckets = key["buckets"] or [FRAMES_BUCKET]
-            parent = key.get("scratch_folder") or (None if FRAMES_BUCKET in buckets else buckets[0])
+            parent = self._json("GET", "key").get("scratch_folder")
             self._frames = f"{parent}/_{FRAMES_BUCKET}/" if parent else f"{FRAMES_BUCKET}/"
         return self._frames
+
+    def _has_blob(self, name: str) -> bool:
+        first_byte = {"Range": "bytes=0-0"}
+        try:
+            self._with_failover(lambda peer: peer.ask("GET", object_path(name), headers=first_byte).close())
+        except Error as error:
+            if error.kind != "not_found":
+                raise
+            return False
+        return True
 
     def _remove_blob(self, name: str) -> None:
         self._remove_quietly(name)
@@ -360,13 +361,8 @@ class Mesh(Session):
                 self._remove_quietly(found.name)
 
     def _mesh_time(self) -> float:
-        """Returns the members' median time in seconds, or this machine's if the peer runs a release before 0.6.0."""
-        try:
-            return float(self._json("GET", "time")["now_ms"]) / 1000
-        except Error as error:
-            if error.code != "unknown_route":
-                raise
-            return time.time()
+        """Returns the members' median time in seconds."""
+        return float(self._json("GET", "time")["now_ms"]) / 1000
 
     def _json(self, method: str, path: str, parameters: Mapping[str, object] | None = None) -> Any:
         """A small answer of this peer or, if it is gone, of another one. The request must bear a repeat."""

@@ -81,7 +81,7 @@ class _MeshOfCall(Mesh):
 
     def _gateway(self, before: Gateway | None = None) -> Gateway:
         if kept.host is None:
-            raise Error("this peer gives calls no way to the mesh", "run it as 'shoal up', of release 0.5.0 or later")
+            raise Error("this peer gives calls no way to the mesh", "run it as 'shoal up'")
         return self._peers.current
 
     def _failover(self, lost: Gateway) -> Gateway | None:

@@ -19,6 +19,7 @@ from ._error import Error
 from ._http import Gateway, PeerLost
 from ._liveness import ALONE_SECONDS, Liveness
 from ._login import CERTIFICATE_BYTES_MAX, Login, trusting_mesh
+from ._release import refuse_old_peers
 
 #: While requests are made, the members are asked for again after so many seconds.
 REFRESH_SECONDS = 2.0
@@ -55,6 +56,7 @@ class Peers:
 
     def status_of(self, peer: Gateway) -> StatusView:
         status: StatusView = peer.json("GET", "status")
+        refuse_old_peers(status)
         self._learn(peer, status)
         return status
 
@@ -106,7 +108,7 @@ class Peers:
         # Without TLS only the gateways on this machine can be reached: those whose process is told.
         told = [] if peer.is_tls else [its["gateway"] for its in members if its["pid"]]
         if peer.is_tls or (self._login.key and len(told) < len(members) and self._trusts_authority_of(peer)):
-            told += [its.get("faces", {}).get("https") for its in members]
+            told += [its["faces"].get("https") for its in members]
         self._mesh, self._members = status["mesh"], [address for address in told if address]
         self._ids[peer.address] = next((its["id"] for its in members if its["self"]), None)
 
@@ -196,8 +198,7 @@ def _may_get_key(address: str, login: Login) -> bool:
     try:
         with keyless.ask("GET", "proof", challenge, seconds_max=PROBE_SECONDS_MAX) as response:
             given = json.loads(response.read(PROOF_BYTES_MAX))["proof"]
-    except Error as error:
-        # A peer before 0.4.0 has only its certificate to show.
-        return keyless.is_tls and error.kind == "unauthenticated"
+    except Error:
+        return False
     place = "tls" if keyless.is_tls else address.replace("localhost", "127.0.0.1")
     return bool(given == hmac.new(secret.encode(), f"shoal proof\n{place}\n{nonce}".encode(), "sha256").hexdigest())

@@ -194,7 +194,7 @@ def _platforms_of(peers: Sequence[Mapping[str, Any]]) -> list[Platform]:
         for peer in peers
     ]
     if not found and sys.platform == "win32":
-        # Releases before 0.6.0 report nothing, and were built only for this processor.
+        # No peer that runs programs is up yet, and wheels for Windows would fit none.
         return [Platform("linux", "x86_64", (2, 28))]
     counts = Counter(target.name for target in found)
     return sorted(

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from ._error import Error
 from ._http import Gateway
+from ._release import refuse_old_peers
 from ._windows import NO_COMMAND_HINT, ON_WINDOWS
 
 #: Names the command to run, instead of the one that came with the package or is on ``PATH``.
@@ -80,6 +81,7 @@ class Engine(Gateway):
                 said = stderr.read().decode(errors="replace").strip()
                 raise Error(f"{program} does not start: {said}", f"it may be of another version; see {COMMAND_VAR}")
         super().__init__(socket, is_path=True)
+        refuse_old_peers(self.json("GET", "status"))
         #: Where files for it can be put, which go with it.
         self.scratch = Path(socket).parent
 

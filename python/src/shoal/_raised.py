@@ -10,7 +10,7 @@ import zlib
 from contextlib import suppress
 from typing import Any
 
-from ._error import Error
+from ._error import Error, reworded
 from ._function import Function
 from ._windows import ON_WINDOWS
 from ._worker.control import PRINTED_LINE, Outcome
@@ -65,7 +65,7 @@ def with_traceback(error: BaseException, text: str, function: Function) -> BaseE
 def refusal_of(error: Error) -> Error | None:
     """The reason, if a peer's Python could not run the function."""
     found = _REFUSED.search(error.message)
-    return Error(found[1], found[2], error.kind) if found else None
+    return reworded(error, found[1], found[2]) if found else None
 
 
 def explained(error: Error, function: Function) -> Error:
@@ -74,7 +74,7 @@ def explained(error: Error, function: Function) -> Error:
         lambda _: f"the process of '{function.name}'", PRINTED_LINE.sub(r"\3", _NOTE.sub("", error.message))
     )
     hint = next((hint for option, hint in _HINTS.items() if option in error.hint), error.hint)
-    return Error(message, hint, error.kind)
+    return reworded(error, message, hint)
 
 
 def exception_of(error: Error, function: Function) -> BaseException | None:

@@ -85,14 +85,12 @@ def run(session: Session, gateway: Gateway, work: Work, printed: Printed) -> Rec
         submission = Submission(session, gateway, "run", body, options, is_write="output" in work.head)
         return Records(submission, ExitStack(), progress=printed)
 
-    # Each blob may have to be stored once more, or to go along.
+    # Each blob may have to be stored once more.
     for _ in work.blobs:
         try:
             return start()
         except Error as error:
-            if "unknown field `stored_files`" in error.message:
-                store.is_usable = False
-            elif error.kind != "not_found" or not store.forget(error.message):
+            if error.kind != "not_found" or not store.forget_lost(work.blobs):
                 raise
     return start()
 
@@ -115,7 +113,7 @@ def program_id(session: Session) -> str:
 
 def _body_of(work: Work, session: Session, store: BlobStore | None) -> bytes:
     python = session._python
-    names = {its: store.name_of(its) for its in work.blobs if its.is_stored} if store and store.is_usable else {}
+    names = {its: store.name_of(its) for its in work.blobs if its.is_stored} if store else {}
     # Without a mesh, the worker reads them where they are.
     paths = {blob.id: name for blob, name in names.items() if os.path.isabs(name)}
     # The largest has the last file, whatever comes beside it: a process that has it there keeps it.

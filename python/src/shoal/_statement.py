@@ -69,10 +69,7 @@ class Statement:
             submission = Submission(self.connection, self.gateway, "sql", body, self.options)
             # The job reads its frames after this program has ended. They go with a later sweep.
             cleanup.pop_all()
-        try:
-            return send_detached(submission)
-        except Error as error:
-            raise _if_older(error) from None
+        return send_detached(submission)
 
     def _run_in(self, transaction: Transaction | None) -> Answer:
         connection, is_write = self.connection, not only_reads(self.query)
@@ -88,10 +85,7 @@ class Statement:
                 body = self._body(session if session or needs_session(self.query) else None, cleanup)
                 gateway, is_seen = connection._gateway(self.gateway), is_write and not transaction
                 submission = Submission(connection, gateway, "sql", body, self.options, is_write=is_seen)
-                try:
-                    batches = Batches(Records(submission, cleanup.pop_all(), query=self.query))
-                except Error as error:
-                    raise _if_older(error) from None
+                batches = Batches(Records(submission, cleanup.pop_all(), query=self.query))
             session = batches.session or session
             return batches
 
@@ -162,10 +156,3 @@ class Statement:
             "script": as_script or None,
         }
         return json.dumps({key: its for key, its in request.items() if its is not None}, separators=(",", ":")).encode()
-
-
-def _if_older(error: Error) -> Error:
-    for name in ("params", "session", "script"):
-        if f"unknown field `{name}`" in error.message:
-            return Error(f"the peer is older than this package, and takes no {name}", "update the peer")
-    return error

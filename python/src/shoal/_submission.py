@@ -91,14 +91,11 @@ class Submission:
         if session._nesting and not options.detach:
             self._parameters.update(session._nesting.job_parameters(options.priority))
         self._terms = options.terms
-        self._needs_options = bool(self._parameters)
         if session._is_mesh and body is not None:
             self._parameters.setdefault("request_id", DRAWN_ID_PREFIX + secrets.token_hex(8))
         self._request_id = self._parameters.get("request_id")
         self._is_write = is_write or options.detach
         self._is_resent = False
-        #: Whether the request has gone to a peer without an id.
-        self._is_unnamed = self._request_id is None
         #: The peers that were lost since the job was last seen to outlive one.
         self._losses: list[str] = []
         #: The peer that is asked now.
@@ -139,7 +136,7 @@ class Submission:
 
     def move_on(self, lost: Error) -> None:
         """Turns to another peer after one that may have the request. Raises if it must not or cannot be sent again."""
-        if self._is_write and self._is_unnamed:
+        if self._is_write and self._request_id is None:
             hint = "it was not sent again; before you repeat it, see whether it took effect: DESCRIBE HISTORY 'TABLE'"
             raise unknown_outcome(lost.message, hint, lost.kind) from None
         self._is_resent = True
@@ -156,24 +153,11 @@ class Submission:
             warn_of_findings(self.job, lambda: self.gateway.json("GET", f"jobs/{self.job}/report"), is_done=is_done)
 
     def _send(self, tick: Tick) -> http.client.HTTPResponse:
-        """Sends the request once. An older peer gets it without the id, if nothing depends on that."""
+        """Sends the request once."""
         if self._body is None:
             return self.gateway.ask("GET", self._path, tick=tick)
         resent = {"resent": "true"} if self._is_resent and self._request_id else {}
-        try:
-            return self.gateway.ask("POST", self._path, {**self._parameters, **resent}, body=self._body, tick=tick)
-        except Error as error:
-            if error.code != "unknown_parameter":
-                raise
-        older = f"the peer at {self.gateway.address} is older than this package"
-        if self._is_resent and self._is_write:
-            raise unknown_outcome(f"{older}, and cannot continue it", self._remedy())
-        if terms := self._terms.parameters():
-            raise Error(f"{older}, and does not take: {', '.join(terms)}", "update the peer")
-        if self._needs_options:
-            raise Error(f"{older}, and takes no options for jobs", "update the peer")
-        self._is_unnamed = True
-        return self.gateway.ask("POST", self._path, body=self._body, tick=tick)
+        return self.gateway.ask("POST", self._path, {**self._parameters, **resent}, body=self._body, tick=tick)
 
     def _switch(self, lost: Error) -> None:
         other = self._session._failover(self.gateway)
@@ -191,7 +175,7 @@ class Submission:
     def _explained(self, error: Error) -> Error:
         """The error of a write that may go on is final, and has a remedy."""
         is_open = error.kind in PASSING and (self._is_resent or error.kind == "timeout")
-        if is_open and self._is_write and not self._is_unnamed:
+        if is_open and self._is_write and self._request_id is not None:
             return PeersLost(error.message, self._remedy(), error.kind)
         return error
 

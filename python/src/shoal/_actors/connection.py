@@ -51,12 +51,7 @@ class Connection:
     def __init__(self, gateway: Gateway, name: str, python: Python, terms: Terms) -> None:
         command = f"export PYTHONHASHSEED=0; exec {shlex.quote(python.path)} -c {shlex.quote(_FIRST_STAGE)}"
         parameters = {"command": command, "name": name, "memory": python.memory, **terms.parameters()}
-        try:
-            self._response, self._socket, first = gateway.open_duplex("actors", parameters)
-        except Error as error:
-            if error.kind == "not_found":
-                raise Error("the peer is older than this package, and runs no actors", "update the peer") from None
-            raise
+        self._response, self._socket, first = gateway.open_duplex("actors", parameters)
         #: The name of the peer that runs the process, once that is known.
         self.peer = ""
         self._gateway = gateway

@@ -61,7 +61,6 @@ class ActorContext:
         #: Each job as JSON, with its pickles.
         self._jobs: list[tuple[dict[str, Any], list[bytes]]] = []
         self._removes_actor = False
-        self._is_on_old_peer = False
 
     def __reduce__(self) -> NoReturn:
         raise TypeError("this_actor() serves one call and cannot be kept; call it again in each method")
@@ -88,7 +87,6 @@ class ActorContext:
         It replaces an earlier alarm. Setting the same schedule again keeps its next time.
         """
         self._require_alarm_method()
-        self._require_new_peer("repeat_alarm")
         seconds = every.total_seconds() if isinstance(every, timedelta) else every
         schedule: dict[str, Any]
         if isinstance(cron, str) and every is None:
@@ -140,7 +138,6 @@ class ActorContext:
 
     def remove(self) -> None:
         """Removes the actor when this call ends. The calls and jobs that it has started still run."""
-        self._require_new_peer("remove")
         self._removes_actor = True
 
     def named_actor(
@@ -159,7 +156,6 @@ class ActorContext:
         """What comes back with the outcome of a job."""
         from .pickling import dump
 
-        self._require_new_peer("a job")
         name = getattr(then, "__name__", then)
         if then is not None and not (isinstance(name, str) and callable(getattr(self._class, name, None))):
             raise Error(
@@ -170,10 +166,6 @@ class ActorContext:
     def _require_alarm_method(self) -> None:
         if not callable(getattr(self._class, "alarm", None)):
             raise Error(f"{self._class.__name__} sets an alarm, and has no method alarm(self)", "add that method")
-
-    def _require_new_peer(self, feature: str) -> None:
-        if self._is_on_old_peer:
-            raise Error(f"{feature} needs all peers to run release 0.6.0 or later", "upgrade the others")
 
 
 def _checked_text(text: str) -> str:

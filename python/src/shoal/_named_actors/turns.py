@@ -48,8 +48,7 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
 
     A state that cannot be read or written ends the process. The peer then finds the call that is to blame.
     """
-    # A peer of 0.5.0 sends no slice, and needs all calls answered.
-    until = time.monotonic() + turn["slice_ms"] / 1000 if "slice_ms" in turn else None
+    until = time.monotonic() + turn["slice_ms"] / 1000
     clock = context.mesh_clock(turn["now_ms"])
     forget_brought()
     cls = class_named(turn["class"])
@@ -61,12 +60,11 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
     actor = None if stored is None else _load_state(stored, turn["name"])
     own_classes = [its for its in cls.__mro__ if any(its is other for other in code_classes.values())]
     views, results, shared = [], [], snapshot_attributes(own_classes)
-    unattended = set(turn.get("unattended", ()))
-    reply_bytes, reply_bytes_max = 0, turn.get("reply_bytes", sys.maxsize)
+    unattended = set(turn["unattended"])
+    reply_bytes, reply_bytes_max = 0, turn["reply_bytes"]
     for at, ((call_id, kind), value) in enumerate(zip(turn["calls"], values)):
         call = context.ActorContext(turn["name"], call_id, cls, clock)
-        call._is_on_old_peer = "unattended" not in turn
-        if kind == "alarm" and "alarm_ms" in turn:
+        if kind == "alarm":
             call.alarm_time = datetime.fromtimestamp(turn["alarm_ms"] / 1000, timezone.utc)
         context.current = None if kind == "function" else call
         is_compared = at in unattended and stored is not None
@@ -101,9 +99,7 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
             {"failure": failure, "is_unreadable": is_unreadable, "has_changed_state": has_changed_state, **view}
         )
         results += [reply, *pickles]
-        if until is not None and (
-            is_unreadable or call._removes_actor or reply_bytes >= reply_bytes_max or time.monotonic() >= until
-        ):
+        if is_unreadable or call._removes_actor or reply_bytes >= reply_bytes_max or time.monotonic() >= until:
             break
     if changed := changed_attribute(own_classes, shared):
         sys.exit(
