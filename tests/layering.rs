@@ -12,15 +12,16 @@ use crate::workspace::{packages, sources};
 /// Each crate, and which of ours it may depend on (tests apart).
 const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-types", &[]),
+    ("shoal-stored", &["shoal-types"]),
     ("shoal-messages", &["shoal-types"]),
     ("shoal-membership", &["shoal-types"]),
     ("shoal-relay", &["shoal-types"]),
     ("shoal-placement", &["shoal-types"]),
     ("shoal-register", &["shoal-types"]),
     ("shoal-job", &["shoal-types"]),
-    ("shoal-stream", &["shoal-types"]),
-    ("shoal-actor", &["shoal-types"]),
-    ("shoal-ports", &["shoal-types"]),
+    ("shoal-stream", &["shoal-types", "shoal-stored"]),
+    ("shoal-actor", &["shoal-types", "shoal-stored"]),
+    ("shoal-ports", &["shoal-types", "shoal-stored"]),
     ("shoal-net", &["shoal-types", "shoal-relay", "shoal-ports"]),
     ("shoal-store", &["shoal-types", "shoal-ports"]),
     ("shoal-arrow", &["shoal-unix-only", "shoal-types"]),
@@ -34,7 +35,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-delta", &["shoal-types", "shoal-ports", "shoal-arrow", "shoal-formats"]),
     ("shoal-iceberg", &["shoal-types", "shoal-ports"]),
     ("shoal-database", &["shoal-types", "shoal-ports", "shoal-arrow"]),
-    ("shoal-exec", &["shoal-types", "shoal-ports", "shoal-arrow"]),
+    ("shoal-exec", &["shoal-types", "shoal-stored", "shoal-ports", "shoal-arrow"]),
     (
         "shoal-engine",
         &[
@@ -74,6 +75,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-cluster",
         &[
             "shoal-types",
+            "shoal-stored",
             "shoal-messages",
             "shoal-relay",
             "shoal-ports",
@@ -82,11 +84,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-register",
         ],
     ),
-    ("shoal-objects", &["shoal-types", "shoal-ports", "shoal-placement", "shoal-register", "shoal-cluster"]),
+    (
+        "shoal-objects",
+        &["shoal-types", "shoal-stored", "shoal-ports", "shoal-placement", "shoal-register", "shoal-cluster"],
+    ),
     (
         "shoal-runtime",
         &[
             "shoal-types",
+            "shoal-stored",
             "shoal-ports",
             "shoal-messages",
             "shoal-placement",
@@ -191,7 +197,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-postgres", &["shoal-types", "shoal-arrow", "shoal-sql", "shoal-runtime", "shoal-listener"]),
     (
         "shoal-gateway",
-        &["shoal-types", "shoal-messages", "shoal-actor", "shoal-listener", "shoal-runtime", "shoal-table-guard"],
+        &[
+            "shoal-types",
+            "shoal-stored",
+            "shoal-messages",
+            "shoal-actor",
+            "shoal-listener",
+            "shoal-runtime",
+            "shoal-table-guard",
+        ],
     ),
     (
         "shoal-cli",
@@ -202,6 +216,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-formats",
             "shoal-table-guard",
             "shoal-types",
+            "shoal-stored",
             "shoal-ports",
             "shoal-net",
             "shoal-store",
@@ -257,6 +272,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-chunker",
             "shoal-tasks",
             "shoal-types",
+            "shoal-stored",
             "shoal-relay",
             "shoal-job",
             "shoal-ports",
@@ -275,6 +291,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-actor",
             "shoal-messages",
             "shoal-types",
+            "shoal-stored",
             "shoal-relay",
             "shoal-membership",
             "shoal-placement",

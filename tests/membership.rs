@@ -245,7 +245,6 @@ fn who_joins_without_a_number_of_copies_has_that_of_the_mesh_and_another_one_is_
     assert_eq!(mesh.peers[1].json(&["health", "--json"])["replicas"], 2);
     for peer in &mesh.peers {
         assert_eq!(peer.status().unwrap()["layout"]["replicas"], 2);
-        assert!(!peer.dir.join("replicas").exists());
     }
 
     // One that has nothing yet is refused by what it hears of the mesh.

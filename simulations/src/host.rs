@@ -243,8 +243,6 @@ pub(crate) struct Host {
     pub(crate) weight: u32,
     /// Whether its peer starts as a guest.
     pub(crate) is_guest: bool,
-    /// The release that its peer reports.
-    pub(crate) version: &'static str,
     pub(crate) slots: u32,
     pub(crate) disk: SimDisk,
     /// Whom it dials when it starts, and whether it forms a mesh if it finds none.

@@ -9,13 +9,13 @@ use shoal_types::{Caller, ObjectName};
 use crate::memory;
 
 pub(crate) fn run(bytes: &[u8]) {
-    let Ok(head) = memory::in_bounds(bytes.len(), || Head::decode(bytes)) else { return };
+    let Ok(head) = memory::in_bounds(bytes.len(), || shoal_stored::decode::<Head>(bytes)) else { return };
     if let Some(first) = head.outbox.front() {
         let (delivery, _) = head.delivery(&name(), &first.letter.to).expect("a queued letter is delivered");
         assert_eq!(delivery.messages[0].0, first.number);
     }
     assert!(head.surplus_senders(3).len() <= 3);
-    assert_eq!(head.encode().and_then(|again| Head::decode(&again)), Ok(head));
+    assert_eq!(shoal_stored::encode(&head).and_then(|again| shoal_stored::decode::<Head>(&again)), Ok(head));
 }
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
@@ -30,10 +30,10 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     busy.alarm = Some(Alarm { at_ms: 9, owner: Caller::Owner });
     busy.marker = Some(Marker { due_ms: 9, nonce: 7 });
     let mut extended = busy.clone();
-    extended.extension.schedule = Some(Schedule::Cron { pattern: "@daily".into(), zone: "UTC".into() });
+    extended.schedule = Some(Schedule::Cron { pattern: "@daily".into(), zone: "UTC".into() });
     let request = JobRequest { spec: JobSpec::Script("SELECT 1".into()), tag: "tag".into() };
-    extended.extension.jobs.insert(2, PendingJob { request, owner: Caller::Owner, attempt: 0, is_restored: false });
-    [new, busy, extended].iter().map(|head| head.encode().expect("a head").into()).collect()
+    extended.jobs.insert(2, PendingJob { request, owner: Caller::Owner, attempt: 0, is_restored: false });
+    [new, busy, extended].iter().map(|head| shoal_stored::encode(head).expect("a head").into()).collect()
 }
 
 pub(crate) fn class() -> ActorClass {

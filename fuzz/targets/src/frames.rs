@@ -2,18 +2,17 @@
 
 mod seeds;
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::sync::Arc;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use shoal_messages::{Call, Capabilities, Reply};
 use shoal_placement::{PlacementKey, layout_owners};
 use shoal_relay::Envelope;
+use shoal_stored::Stored;
 use shoal_types::{
     AppliedRequests, BucketSettings, ChunkId, Error, Gossip, JobState, LastScrub, Layout, Manifest, NameValue,
-    ObjectName, PeerId, RegisterEntry, Request, RequestId, Response, ScrubProgress, SliceProof, TaskReport, wire,
+    ObjectName, RegisterEntry, Request, RequestId, Response, ScrubProgress, SliceProof, TaskReport, wire,
 };
 
 use crate::memory;
@@ -113,33 +112,34 @@ pub(crate) fn flow_answer(bytes: &[u8]) {
 
 /// What comes back from the disk, and what registers hold.
 pub(crate) fn kept(bytes: &[u8]) {
-    decoded::<u64>(bytes);
-    decoded::<LastScrub>(bytes);
-    decoded::<BTreeMap<PeerId, Arc<[String]>>>(bytes);
+    stored::<LastScrub>(bytes);
     decoded::<ObjectName>(bytes);
-    if let Some(layout) = decoded::<Layout>(bytes) {
+    if let Some(layout) = stored::<Layout>(bytes) {
         told(&layout);
     }
     if let Some(entry) = decoded::<RegisterEntry>(bytes) {
         drop(entry.key.to_string());
     }
-    match decoded::<NameValue>(bytes) {
-        Some(NameValue::Object(manifest) | NameValue::Noncurrent { manifest, .. }) => laid_out(&manifest),
-        Some(
-            NameValue::Appended { manifest, appends }
-            | NameValue::Told { manifest, appends, .. }
-            | NameValue::Described { manifest, appends, .. },
-        ) => {
+    match stored::<NameValue>(bytes) {
+        Some(NameValue::Object { manifest, requests, .. }) => {
             laid_out(&manifest);
-            remembered(&appends);
+            remembered(&requests);
         }
-        Some(NameValue::TombstoneWithRequests { appends, .. }) => remembered(&appends),
-        Some(NameValue::Live { live, .. }) => drop(live.stand_in()),
-        Some(NameValue::Tombstone { .. }) | None => {}
+        Some(NameValue::Tombstone { requests, .. }) => remembered(&requests),
+        Some(NameValue::Stream { live, .. }) => drop(live.stand_in()),
+        None => {}
     }
-    if let Some(settings) = decoded::<BucketSettings>(bytes) {
+    if let Some(settings) = stored::<BucketSettings>(bytes) {
         drop(settings.checked());
     }
+}
+
+/// Decodes a stored value of any version, and checks that it survives being stored again.
+fn stored<T: Stored + PartialEq + Debug>(bytes: &[u8]) -> Option<T> {
+    let value: T = memory::in_bounds(bytes.len(), || shoal_stored::decode(bytes)).ok()?;
+    let again = shoal_stored::encode(&value).expect("what was decoded encodes");
+    assert_eq!(shoal_stored::decode::<T>(&again).expect("what was encoded decodes"), value);
+    Some(value)
 }
 
 /// Of requests one more is remembered.

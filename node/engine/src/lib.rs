@@ -116,15 +116,3 @@ pub use {
     shoal_tables::table::{FILE_ID_COLUMN, ROW_ID_COLUMN},
     statements::ForeignDefinition,
 };
-
-/// The former name of [`NamingOutcome`].
-pub type Named = NamingOutcome;
-
-/// The former name of [`QueryEvaluator`].
-pub use self::QueryEvaluator as Evaluator;
-
-/// The former name of [`FileChooser`].
-pub use self::FileChooser as Listing;
-
-/// The former name of [`WriteCodec`].
-pub type Codec = WriteCodec;

@@ -130,9 +130,3 @@ pub const JOB_HEADER: &str = "x-shoal-job";
 
 /// The response header that tells that an earlier request with the same id has started the job.
 pub const REPEATED_HEADER: &str = "x-shoal-repeated";
-
-#[deprecated(note = "use `ProgressUpdate`")]
-pub type Step<P, R> = ProgressUpdate<P, R>;
-
-#[deprecated(note = "use `ProgressStream`")]
-pub type Watched<P, R> = ProgressStream<P, R>;

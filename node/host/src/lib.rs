@@ -25,9 +25,3 @@ pub use shoal_programs::{ProgramOffer, end_programs};
 pub use shoal_remote::{Allowed, RemoteConfig};
 pub use start::{Parts, RunningPeer, engine_config, programs, programs_with};
 pub use system::{SystemFiles, end_with_parent, leave_session};
-
-#[deprecated(note = "use `RunningPeer`")]
-pub type Running = RunningPeer;
-
-#[deprecated(note = "use `DiskOptions`")]
-pub type Writing = DiskOptions;

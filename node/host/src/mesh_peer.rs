@@ -38,7 +38,7 @@ impl MeshPeer {
         let peer = shoal_net::peer_id(&self.identity);
         let memory_bytes = memory_bytes();
         let store = open_store(open_disk(&self.dir, DiskOptions::default())?, peer, memory_bytes)?;
-        ready_layout(&*store, peer, Layout::REPLICAS, None)?;
+        ready_layout(&*store, peer, None)?;
         let secrets = remembered_secrets(&*store, SecretText::new(self.secret))?;
         let network = Network::Mesh {
             identity: self.identity,

@@ -297,7 +297,7 @@ fn open_directory(dir: &Path, memory_bytes: u64, replicas: Option<u32>) -> Resul
         other => other,
     })?;
     let own = PeerStore::open(dir, disk, memory_bytes)?;
-    ready_layout(&*own.store, own.peer, Layout::REPLICAS, replicas)?;
+    ready_layout(&*own.store, own.peer, replicas)?;
     Ok(own)
 }
 

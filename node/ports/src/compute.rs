@@ -299,11 +299,6 @@ pub trait Planning: Send + Sync {
         false
     }
 
-    /// Whether a living peer runs another release.
-    fn has_other_releases(&self) -> bool {
-        false
-    }
-
     /// Who has submitted the job. [`Planning::resolve`], [`Planning::retain`] and the
     /// [store](Planning::table_store) check its rights by themselves.
     fn caller(&self) -> Caller {

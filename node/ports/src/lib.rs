@@ -63,12 +63,3 @@ pub struct Ports {
     /// Local files as tables: only where one peer is the whole mesh.
     pub files: Option<Arc<dyn LocalFiles>>,
 }
-
-#[deprecated(note = "use `FetchedRecords`")]
-pub type Fetched = FetchedRecords;
-
-#[deprecated(note = "use `RejectedRecord`")]
-pub type Rejected = RejectedRecord;
-
-#[deprecated(note = "use `StepOutput`")]
-pub type Stepped = StepOutput;

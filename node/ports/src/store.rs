@@ -1,7 +1,7 @@
 use bytes::Bytes;
 use shoal_types::{
-    Ballot, BucketName, ChunkId, DiskState, HashedChunk, NameValue, RegisterEntry, RegisterKey, RegisterPlace,
-    RegisterSpan, ReplicationFactor, Result, SliceProof, wire,
+    Ballot, BucketName, ChunkId, DiskState, HashedChunk, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan,
+    ReplicationFactor, Result, SliceProof,
 };
 
 /// The data on a peer's disk: chunks by hash, and the acceptor state of its registers.
@@ -18,16 +18,14 @@ pub trait Store: Send + Sync {
     ///
     /// By default the factor is not stored, here and in the next two. That is enough for a peer
     /// that is alone.
-    #[expect(deprecated, reason = "stores written for an earlier release implement that")]
-    fn chunk_put_verified(&self, chunk: &HashedChunk, copies: ReplicationFactor) -> Result<()> {
-        self.chunk_keep(chunk, copies)
+    fn chunk_put_verified(&self, chunk: &HashedChunk, _copies: ReplicationFactor) -> Result<()> {
+        self.chunk_put(chunk.id(), chunk.bytes())
     }
 
     /// Raises the replication factor of a chunk to `copies` if it is lower, durably. Returns
     /// whether the chunk is here.
-    #[expect(deprecated, reason = "stores written for an earlier release implement that")]
-    fn chunk_raise_replication(&self, id: ChunkId, copies: ReplicationFactor) -> Result<bool> {
-        self.chunk_want(id, copies)
+    fn chunk_raise_replication(&self, id: ChunkId, _copies: ReplicationFactor) -> Result<bool> {
+        Ok(self.chunk_len(id)?.is_some())
     }
 
     /// The replication factor of a chunk, if it is here.
@@ -93,16 +91,14 @@ pub trait Store: Send + Sync {
     fn register_clear(&self) -> Result<()>;
 
     /// Whether [`Store::register_checkpoint`] has something to do. Needs no disk access.
-    #[expect(deprecated, reason = "stores written for an earlier release implement that")]
     fn register_needs_checkpoint(&self) -> bool {
-        self.register_is_unsettled()
+        false
     }
 
     /// Moves committed registers from the log to their final place. Call it now and then while
     /// there are writes. If no caller does, the writes do it themselves.
-    #[expect(deprecated, reason = "stores written for an earlier release implement that")]
     fn register_checkpoint(&self) -> Result<()> {
-        self.register_settle()
+        Ok(())
     }
 
     /// Gives the space of deleted and shortened registers back to the disk. Other calls for
@@ -137,26 +133,6 @@ pub trait Store: Send + Sync {
     fn is_filling(&self) -> bool {
         matches!(self.disk(), DiskState::Full { .. } | DiskState::FullForNames { .. })
     }
-
-    #[deprecated(note = "use `chunk_put_verified`")]
-    fn chunk_keep(&self, chunk: &HashedChunk, _copies: ReplicationFactor) -> Result<()> {
-        self.chunk_put(chunk.id(), chunk.bytes())
-    }
-
-    #[deprecated(note = "use `chunk_raise_replication`")]
-    fn chunk_want(&self, id: ChunkId, _copies: ReplicationFactor) -> Result<bool> {
-        Ok(self.chunk_len(id)?.is_some())
-    }
-
-    #[deprecated(note = "use `register_needs_checkpoint`")]
-    fn register_is_unsettled(&self) -> bool {
-        false
-    }
-
-    #[deprecated(note = "use `register_checkpoint`")]
-    fn register_settle(&self) -> Result<()> {
-        Ok(())
-    }
 }
 
 /// The new state of a register.
@@ -190,9 +166,7 @@ impl RegisterPut {
         /// The folders of the mesh's own bucket that grow with what clients send.
         const CLIENT_DATA: [&str; 4] = ["jobs/", "answers/", "uploads/", "parts/"];
         let RegisterEntry { key, accepted, value, .. } = &self.entry;
-        let is_tombstone = |value: &Bytes| {
-            matches!(wire::decode(value), Ok(NameValue::Tombstone { .. } | NameValue::TombstoneWithRequests { .. }))
-        };
+        let is_tombstone = |value: &Bytes| shoal_stored::name::is_tombstone(value);
         let (RegisterKey::Object(name) | RegisterKey::Version(name, _)) = key else { return WritePriority::Removal };
         let is_system = name.bucket() == BucketName::SYSTEM;
         if is_system && !CLIENT_DATA.iter().any(|folder| name.key().starts_with(folder)) {

@@ -54,10 +54,10 @@ pub trait Transport: Send + Sync {
         None
     }
 
-    /// Refuses new links with releases before 0.6.0, or admits them again. Existing links stay.
-    ///
-    /// This only tells those peers why they cannot take part. They cannot decode the layout in any case.
-    fn refuse_legacy_peers(&self, _refuses: bool) {}
+    /// The address of a peer that has answered a dial with the protocol of an earlier release, if there was one.
+    fn earlier_release_at(&self) -> Option<String> {
+        None
+    }
 
     /// Forgets a peer's addresses and closes its links.
     fn forget(&self, peer: PeerId);

@@ -99,25 +99,6 @@ impl KnownCapabilities {
         release_of(version) == release_of(&self.config.info.version)
     }
 
-    /// Whether a living peer runs another release.
-    pub(crate) fn has_other_releases(&self) -> bool {
-        let is_other = |info: &PeerInfo| !self.is_own_release(&info.version);
-        self.members.look(|table| table.live().any(|(_, entry)| entry.info.as_deref().is_some_and(is_other)))
-    }
-
-    /// Whether a living peer, or a member that may return, is known to run a release before this one.
-    pub(crate) fn has_release_before(&self, release: [u32; 2]) -> bool {
-        let is_earlier = |info: &PeerInfo| {
-            let numbers = info.version.split('.').take(2).map_while(|number| number.parse::<u32>().ok());
-            !self.is_own_release(&info.version) && numbers.lt(release)
-        };
-        let earlier: Vec<PeerId> = self.members.look(|table| {
-            table.entries.iter().filter(|(_, it)| it.info.as_deref().is_some_and(is_earlier)).map(|it| *it.0).collect()
-        });
-        let is_member = |peer| self.layout().is_some_and(|layout| layout.everyone().contains(peer));
-        earlier.iter().any(|peer| self.is_live(*peer) || is_member(peer))
-    }
-
     /// Asks a peer that has just linked for its capabilities, unless those of its version are known.
     pub(crate) fn learn_capabilities(self: &Arc<Self>, peer: PeerId, info: &PeerInfo) {
         let version = &info.version;

@@ -119,39 +119,3 @@ pub use streams::restore::RestoredStream;
 pub use streams::status::LiveReport;
 pub use streams::tail::LogRows;
 pub use streams::watch::LiveVersion;
-
-/// The former name of [`NoncurrentVersion`].
-#[deprecated(note = "use `NoncurrentVersion`")]
-pub type FormerVersion = NoncurrentVersion;
-
-/// The former name of [`InjectedBug`].
-#[deprecated(note = "use `InjectedBug`")]
-pub type Planted = InjectedBug;
-
-/// The former name of [`RecoveryCommand`].
-#[deprecated(note = "use `RecoveryCommand`")]
-pub type Recover = RecoveryCommand;
-
-/// The former name of [`ContentOptions`].
-#[deprecated(note = "use `ContentOptions`")]
-pub type Said = ContentOptions;
-
-/// The former name of [`StagedObject`].
-#[deprecated(note = "use `StagedObject`")]
-pub type Staged = StagedObject;
-
-/// The former name of [`StopReason`].
-#[deprecated(note = "use `StopReason`")]
-pub type Stopped = StopReason;
-
-/// The former name of [`PutOutcome`].
-#[deprecated(note = "use `PutOutcome`")]
-pub type Stored = PutOutcome;
-
-/// The former name of [`ConditionalWrite`].
-#[deprecated(note = "use `ConditionalWrite`")]
-pub type Terms = ConditionalWrite;
-
-/// The former name of [`UnpublishedObject`].
-#[deprecated(note = "use `UnpublishedObject`")]
-pub type Unnamed = UnpublishedObject;

@@ -44,9 +44,6 @@ use shoal_runtime::Peer;
 pub use self::access::LoopbackAccess;
 use self::service::ConnectService;
 
-#[deprecated(note = "use `LoopbackAccess`")]
-pub type Keyless = LoopbackAccess;
-
 /// The release of Spark whose meaning programs get.
 pub const SPARK_VERSION: &str = "4.3.0";
 

@@ -4,20 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Caller, Error, ObjectName, Result, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Caller, ObjectName};
 
 use crate::{
     ActorClass, ActorCode, ArchiveRef, CallerId, DeadLetters, Delivery, Letter, PendingJob, Replies, Schedule,
     SenderId, State,
 };
-
-const FORMAT: u8 = 1;
-
-/// The format of a head that names shipped code. Release 0.5.0 refuses it.
-const SHIPPED_FORMAT: u8 = 2;
-
-/// The format of a head that is followed by its [`Extension`]. Release 0.5.0 refuses it too.
-const EXTENDED_FORMAT: u8 = 3;
 
 /// A removed actor keeps its record for as long as clients repeat their calls.
 const REMOVAL_DELAY_MS: u64 = 120_000;
@@ -64,14 +57,8 @@ pub struct Head {
     pub marker: Option<Marker>,
     /// The last failure of a letter or an alarm, which has no caller to hear of it.
     pub failure: Option<String>,
-    #[serde(skip)]
-    pub extension: Extension,
-}
-
-/// The parts of a head that release 0.5.0 lacks. While it is empty, the head keeps that release's format.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Extension {
-    pub(crate) layout: Bytes,
+    /// Describes the types that wrote a Rust state.
+    pub(crate) state_layout: Bytes,
     /// Where the records of earlier callers are, oldest first.
     pub archives: Vec<ArchiveRef>,
     /// Sets the alarm again whenever it rings.
@@ -85,6 +72,10 @@ pub struct Extension {
     pub(crate) letter_owners: BTreeMap<u64, Caller>,
     /// When the actor has removed itself. The head then only sends what is left, and recognizes repeated calls.
     pub removed_ms: Option<u64>,
+}
+
+impl Stored for Head {
+    const KIND: Kind = Kind::ActorHead;
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -134,50 +125,34 @@ impl Head {
             alarm: None,
             marker: None,
             failure: None,
-            extension: Extension::default(),
+            state_layout: Bytes::new(),
+            archives: Vec::new(),
+            schedule: None,
+            suspended_alarm: None,
+            jobs: BTreeMap::new(),
+            dead_letters: DeadLetters::default(),
+            letter_owners: BTreeMap::new(),
+            removed_ms: None,
         }
-    }
-
-    pub fn encode(&self) -> Result<Bytes> {
-        if self.is_extended() {
-            return wire::encode(&(EXTENDED_FORMAT, self, &self.extension));
-        }
-        let format = if self.code().any(|code| code.shipped().is_some()) { SHIPPED_FORMAT } else { FORMAT };
-        wire::encode(&(format, self))
-    }
-
-    pub fn is_extended(&self) -> bool {
-        self.extension != Extension::default()
     }
 
     pub fn is_removed(&self) -> bool {
-        self.extension.removed_ms.is_some()
+        self.removed_ms.is_some()
     }
 
     pub fn stored_state(&self) -> State {
-        State { bytes: self.state.clone(), layout: self.extension.layout.clone() }
+        State { bytes: self.state.clone(), layout: self.state_layout.clone() }
     }
 
     /// The code that the actor and its unsent letters need.
     pub fn code(&self) -> impl Iterator<Item = &ActorCode> {
-        let letters = self.outbox.iter().map(|queued| &queued.letter).chain(self.extension.dead_letters.refused());
+        let letters = self.outbox.iter().map(|queued| &queued.letter).chain(self.dead_letters.refused());
         std::iter::once(&self.class).chain(letters.map(|letter| &letter.class)).map(|class| &class.code)
-    }
-
-    pub fn decode(bytes: &[u8]) -> Result<Self> {
-        match wire::decode_prefix::<u8>(bytes)?.0 {
-            FORMAT | SHIPPED_FORMAT => Ok(wire::decode::<(u8, Self)>(bytes)?.1),
-            EXTENDED_FORMAT => {
-                let (_, head, extension) = wire::decode::<(u8, Self, Extension)>(bytes)?;
-                Ok(Self { extension, ..head })
-            }
-            later => Err(Error::invalid(format!("the actor is stored in the format {later}"), "upgrade this peer")),
-        }
     }
 
     /// Whether it has letters to send or jobs to finish.
     pub fn has_outgoing_work(&self) -> bool {
-        !self.outbox.is_empty() || !self.extension.jobs.is_empty()
+        !self.outbox.is_empty() || !self.jobs.is_empty()
     }
 
     /// When it has work that no call brings: at once for letters and jobs, at its alarm, or at its deletion.
@@ -188,7 +163,7 @@ impl Head {
 
     /// From when on the record of a removed actor may be deleted, once no sender would repeat a letter.
     pub fn deletion_ms(&self) -> Option<u64> {
-        let removed_ms = self.extension.removed_ms.filter(|_| !self.has_outgoing_work())?;
+        let removed_ms = self.removed_ms.filter(|_| !self.has_outgoing_work())?;
         Some(removed_ms.saturating_add(REMOVAL_DELAY_MS))
     }
 
@@ -212,10 +187,10 @@ impl Head {
 
     /// Makes a head from a backup fit for a mesh that has none of its job records, archives or markers.
     pub fn prepare_for_restore(&mut self) {
-        while let Some(archive) = self.extension.archives.first() {
+        while let Some(archive) = self.archives.first() {
             self.forget_archive(archive.id);
         }
-        self.extension.jobs.values_mut().for_each(|job| job.is_restored = true);
+        self.jobs.values_mut().for_each(|job| job.is_restored = true);
         self.marker = None;
     }
 

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use shoal_stored::{Kind, Stored};
 use shoal_types::{Error, ObjectName, Result};
 
 const HOLDS_MAX: usize = 256;
@@ -12,6 +13,10 @@ const TEXT_BYTES_MAX: usize = 600;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Holds(BTreeMap<String, Hold>);
+
+impl Stored for Holds {
+    const KIND: Kind = Kind::ActorHolds;
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {

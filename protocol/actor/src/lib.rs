@@ -24,7 +24,7 @@ pub use call::{
 };
 pub use class::{ActorClass, ActorCode, ActorProgram, Creation, check_name};
 pub use dead_letters::{DeadLetter, DeadLetterAction, DeadLetters, FailedMessage};
-pub use head::{Alarm, Extension, Head, Marker, QueuedLetter};
+pub use head::{Alarm, Head, Marker, QueuedLetter};
 pub use holds::{Activity, Hold, HoldChange, HoldKind, Holds};
 pub use job::{JobEnd, JobRequest, JobSpec, PendingJob};
 pub use reply_archive::{ArchiveIndex, ArchiveRef, ReplyArchive};

@@ -4,9 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Result, wire};
+use shoal_stored::{Kind, Stored};
 
 use crate::head::{CallerRecord, REMEMBERED_MS, REMEMBERED_MS_MIN};
 use crate::{Batch, CallerId, Head, Replies};
@@ -15,7 +14,7 @@ use crate::{Batch, CallerId, Head, Replies};
 const REWRITTEN_BYTES_MAX: u64 = 256 << 10;
 
 /// The size of a caller's record without its replies.
-const RECORD_BYTES: u64 = 32;
+const RECORD_BYTES: u64 = 80;
 
 /// With more archives or bytes than these, archives are kept for the shorter time.
 const ARCHIVES_FEW: usize = 16;
@@ -27,6 +26,10 @@ const ARCHIVES_MAX: usize = 256;
 /// The last batch numbers and replies of some callers.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ReplyArchive(BTreeMap<CallerId, CallerRecord>);
+
+impl Stored for ReplyArchive {
+    const KIND: Kind = Kind::ActorReplies;
+}
 
 /// The last batch number of each caller in an archive.
 pub type ArchiveIndex = BTreeMap<CallerId, u64>;
@@ -41,14 +44,6 @@ pub struct ArchiveRef {
 }
 
 impl ReplyArchive {
-    pub fn encode(&self) -> Result<Bytes> {
-        wire::encode(self)
-    }
-
-    pub fn decode(bytes: &[u8]) -> Result<Self> {
-        wire::decode(bytes)
-    }
-
     pub fn index(&self) -> ArchiveIndex {
         self.0.iter().map(|(caller, record)| (*caller, record.number)).collect()
     }
@@ -64,7 +59,7 @@ impl Head {
         if batch.messages.is_empty() || self.callers.contains_key(&batch.caller) {
             return Vec::new();
         }
-        self.extension.archives.iter().rev().filter(|archive| archive.last_version > batch.since).copied().collect()
+        self.archives.iter().rev().filter(|archive| archive.last_version > batch.since).copied().collect()
     }
 
     /// Returns the records from before this version, if it is worth moving them.
@@ -74,14 +69,14 @@ impl Head {
             (record.bytes() as u64 + RECORD_BYTES).saturating_mul(self.version - record.version)
         };
         let rewritten_bytes = older().map(|(_, record)| rewritten(record)).fold(0, u64::saturating_add);
-        (rewritten_bytes >= REWRITTEN_BYTES_MAX && self.extension.archives.len() < ARCHIVES_MAX)
+        (rewritten_bytes >= REWRITTEN_BYTES_MAX && self.archives.len() < ARCHIVES_MAX)
             .then(|| ReplyArchive(older().map(|(caller, record)| (*caller, record.clone())).collect()))
     }
 
     /// Replaces records by a reference to the archive that stores them.
     pub fn add_archive(&mut self, id: u64, ReplyArchive(records): &ReplyArchive) {
         self.callers.retain(|caller, _| !records.contains_key(caller));
-        self.extension.archives.push(ArchiveRef {
+        self.archives.push(ArchiveRef {
             id,
             bytes: records.values().map(|record| record.bytes() as u64).sum(),
             last_version: records.values().map(|record| record.version).max().unwrap_or(0),
@@ -91,21 +86,21 @@ impl Head {
 
     /// Drops the archives all of whose callers have a later record.
     pub fn drop_superseded_archives(&mut self, indexes: &BTreeMap<u64, ArchiveIndex>) {
-        let known: Vec<_> = self.extension.archives.iter().filter_map(|archive| indexes.get(&archive.id)).collect();
+        let known: Vec<_> = self.archives.iter().filter_map(|archive| indexes.get(&archive.id)).collect();
         let is_superseded = |(caller, number): (&CallerId, &u64)| {
             self.callers.contains_key(caller) || known.iter().any(|index| index.get(caller) > Some(number))
         };
-        self.extension.archives.retain(|it| indexes.get(&it.id).is_none_or(|index| !index.iter().all(is_superseded)));
+        self.archives.retain(|it| indexes.get(&it.id).is_none_or(|index| !index.iter().all(is_superseded)));
     }
 
     pub(crate) fn forget_archive(&mut self, id: u64) {
-        for archive in self.extension.archives.extract_if(.., |archive| archive.id == id) {
+        for archive in self.archives.extract_if(.., |archive| archive.id == id) {
             self.forgotten = self.forgotten.max(archive.last_version);
         }
     }
 
     pub(crate) fn age_archives(&mut self, passed_ms: u64) {
-        let archives = &mut self.extension.archives;
+        let archives = &mut self.archives;
         let bytes = archives.iter().map(|archive| archive.bytes).fold(0, u64::saturating_add);
         let is_crowded = archives.len() > ARCHIVES_FEW || bytes > ARCHIVED_BYTES_FEW;
         let kept_ms = if is_crowded { REMEMBERED_MS_MIN } else { REMEMBERED_MS };

@@ -92,10 +92,8 @@ impl ActorCode {
 
 #[cfg(test)]
 mod tests {
-    use shoal_types::{Caller, wire};
 
     use super::*;
-    use crate::{ActorClass, Head, Letter, QueuedLetter};
 
     fn shipped(version: u32, build: &str, built_ms: u64) -> ActorCode {
         ActorCode::Shipped(Box::new(ShippedCode { version, record: build.into(), build: build.into(), built_ms }))
@@ -123,22 +121,5 @@ mod tests {
             let found = [CodeSource::Program, CodeSource::Letter].map(|source| offered.supersedes(&stored, source, 9));
             assert_eq!(found, expected, "{offered:?} over {stored:?}");
         }
-    }
-
-    #[test]
-    fn only_a_head_that_names_shipped_code_has_the_format_that_earlier_releases_refuse() {
-        let class = |code| ActorClass { name: "Cart".into(), code };
-        let format = |head: &Head| {
-            let bytes = head.encode().unwrap();
-            assert_eq!(&Head::decode(&bytes).unwrap(), head);
-            wire::decode_prefix::<u8>(&bytes).unwrap().0
-        };
-        assert_eq!(format(&Head::new(1, class(shipped(1, "a", 1)), Caller::Owner, 1)), 2);
-        let mut head = Head::new(1, class(ActorCode::Rust { version: 1 }), Caller::Owner, 1);
-        assert_eq!(format(&head), 1);
-        let to = "shop/cart".parse().unwrap();
-        let letter = Letter { to, class: class(shipped(1, "a", 1)), arguments: None, message: Bytes::new() };
-        head.outbox.push_back(QueuedLetter { number: 1, letter });
-        assert_eq!(format(&head), 2);
     }
 }

@@ -31,8 +31,6 @@ pub struct Turn {
     name: ObjectName,
     next: Head,
     now_ms: u64,
-    /// Whether the head may get an [extension](crate::Extension).
-    may_extend: bool,
     /// The last batch numbers and replies of callers that are no longer in the head.
     recalled: BTreeMap<CallerId, (u64, Replies)>,
     calls: Vec<Call>,
@@ -104,22 +102,12 @@ impl Turn {
             name: name.clone(),
             next,
             now_ms,
-            may_extend: true,
             recalled: BTreeMap::new(),
             calls: Vec::new(),
             origins: Vec::new(),
             batches: Vec::new(),
             must_write: false,
         }
-    }
-
-    /// Keeps a head readable for release 0.5.0, if it still is.
-    pub fn keep_old_format(&mut self) {
-        self.may_extend = self.next.is_extended();
-    }
-
-    pub fn may_extend(&self) -> bool {
-        self.may_extend
     }
 
     pub fn calls(&self) -> &[Call] {
@@ -133,7 +121,7 @@ impl Turn {
     /// Runs the constructor of a new actor, or of one that takes the name of a removed actor.
     pub fn construct(&mut self, arguments: Bytes, owner: &Caller) {
         self.must_write = true;
-        let id = match self.next.extension.removed_ms.take() {
+        let id = match self.next.removed_ms.take() {
             Some(_) => format!("new-{:x}-{}", self.next.id, self.next.version),
             None => format!("new-{:x}", self.next.id),
         };
@@ -225,13 +213,13 @@ impl Turn {
         self.must_write = true;
         if let Some(ending) = ending {
             self.next.note_failure("its alarm has ended", ending);
-            self.next.extension.suspended_alarm = self.may_extend.then_some(alarm);
+            self.next.suspended_alarm = Some(alarm);
             return;
         }
-        match self.next.extension.schedule.as_ref().map(|schedule| schedule.next_ms(alarm.at_ms, self.now_ms)) {
+        match self.next.schedule.as_ref().map(|schedule| schedule.next_ms(alarm.at_ms, self.now_ms)) {
             Some(Ok(at_ms)) => self.next.alarm = Some(Alarm { at_ms, owner: alarm.owner.clone() }),
             Some(Err(error)) => {
-                self.next.extension.schedule = None;
+                self.next.schedule = None;
                 self.note_failure("its schedule has ended", &error);
             }
             None => {}
@@ -243,11 +231,11 @@ impl Turn {
     /// Takes the end of an attempt, unless an earlier turn has done so.
     pub fn end_job(&mut self, number: u64, attempt: u32, end: &JobEnd) {
         let is_removed = self.next.is_removed();
-        let Some(job) = self.next.extension.jobs.get_mut(&number).filter(|job| job.attempt == attempt) else { return };
+        let Some(job) = self.next.jobs.get_mut(&number).filter(|job| job.attempt == attempt) else { return };
         match end {
             JobEnd::Postponed(error) => return self.note_failure("a job is waiting", error),
             JobEnd::Retry => job.attempt += 1,
-            JobEnd::Outcome(_) if is_removed => drop(self.next.extension.jobs.remove(&number)),
+            JobEnd::Outcome(_) if is_removed => drop(self.next.jobs.remove(&number)),
             JobEnd::Outcome(result) => {
                 let input = Input::JobOutcome { tag: job.request.tag.clone(), result: result.clone() };
                 let owner = job.owner.clone();
@@ -264,7 +252,7 @@ impl Turn {
     pub fn resolve_dead_letters(&mut self, ids: &[u64], action: DeadLetterAction, owner: &Caller) {
         for &id in ids {
             let is_taken = |(_, origin): &(Caller, Origin)| matches!(origin, Origin::Retry { id: it, .. } if *it == id);
-            let found = self.next.extension.dead_letters.find(id).filter(|_| !self.origins.iter().any(is_taken));
+            let found = self.next.dead_letters.find(id).filter(|_| !self.origins.iter().any(is_taken));
             let Some(DeadLetter { from, message, .. }) = found.cloned() else { continue };
             match (action, message) {
                 (DeadLetterAction::Retry, None) => continue,
@@ -272,11 +260,11 @@ impl Turn {
                     self.push(call_id, input, owner.clone(), Origin::Retry { id, from });
                 }
                 (DeadLetterAction::Retry, Some(FailedMessage::Refused(letter))) => {
-                    self.next.extension.dead_letters.remove(id);
-                    self.next.change_owner(owner.clone(), self.may_extend);
+                    self.next.dead_letters.remove(id);
+                    self.next.change_owner(owner.clone());
                     self.next.queue_letter(letter, self.now_ms);
                 }
-                (DeadLetterAction::Drop, _) => drop(self.next.extension.dead_letters.remove(id)),
+                (DeadLetterAction::Drop, _) => drop(self.next.dead_letters.remove(id)),
             }
             self.must_write = true;
         }
@@ -328,12 +316,10 @@ impl Turn {
         has_changed_state: Option<bool>,
         message: FailedMessage,
     ) {
-        if self.may_extend {
-            let id = self.next.next_number(self.now_ms);
-            let (failed_ms, message) = (self.now_ms, Some(message));
-            let letter = DeadLetter { id, failed_ms, from, to, reason, has_changed_state, message };
-            self.next.extension.dead_letters.push(letter);
-        }
+        let id = self.next.next_number(self.now_ms);
+        let (failed_ms, message) = (self.now_ms, Some(message));
+        let letter = DeadLetter { id, failed_ms, from, to, reason, has_changed_state, message };
+        self.next.dead_letters.push(letter);
     }
 }
 

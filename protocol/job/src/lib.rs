@@ -25,9 +25,3 @@ pub use job::{
 };
 pub use peer_loads::{PeerLoad, least_loaded_peers};
 pub use relay::Relay;
-
-#[deprecated(note = "use `FailureTolerance`")]
-pub type Patience = FailureTolerance;
-
-#[deprecated(note = "use `PinnedInputs`")]
-pub type Pinned = PinnedInputs;

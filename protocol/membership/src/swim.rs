@@ -221,16 +221,6 @@ impl Swim {
         self.incarnation_limit.allows(incarnation)
     }
 
-    #[deprecated(note = "use `set_wall_clock`")]
-    pub fn believe_at(&mut self, wall_ms: u64) {
-        self.set_wall_clock(wall_ms);
-    }
-
-    #[deprecated(note = "use `accepts_incarnation`")]
-    pub fn believes(&self, incarnation: u64) -> bool {
-        self.accepts_incarnation(incarnation)
-    }
-
     /// Announces this peer to another and asks for its members. The answer may be lost:
     /// announce again until it is a member.
     pub fn announce(&mut self, to: Identity) -> Vec<Action> {

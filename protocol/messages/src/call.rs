@@ -36,11 +36,9 @@ pub enum Call {
         history: PromiseHistory,
         witnesses: Vec<PeerId>,
         /// The latest mark that the caller has seen of the receiver.
-        #[serde(default)]
         seen: Option<PromiseMark>,
-        /// For how long the caller has run. Release 0.5.0 sends neither this nor `seen`.
-        #[serde(default)]
-        uptime_ms: Option<u64>,
+        /// For how long the caller has run.
+        uptime_ms: u64,
     },
     /// As the header of a flow, it tries whether long packets pass.
     Echo { padding: String },
@@ -82,11 +80,9 @@ pub enum Reply {
     Witness {
         seen: Option<PromiseMark>,
         alive: Vec<PeerId>,
-        /// The receiver's own history and uptime. Release 0.5.0 sends neither.
-        #[serde(default)]
-        history: Option<PromiseHistory>,
-        #[serde(default)]
-        uptime_ms: Option<u64>,
+        /// The receiver's own history and uptime.
+        history: PromiseHistory,
+        uptime_ms: u64,
     },
     Echo {
         padding: String,
@@ -151,8 +147,7 @@ impl Reply {
             return decode(frame);
         }
         match wire::decode::<Result<Response>>(frame)? {
-            // A release before 0.5.0 takes the marker for a frame version that it does not read.
-            Ok(_) | Err(Error::BadFrame { .. }) => Ok(Self::Unknown),
+            Ok(_) => Ok(Self::Unknown),
             Err(error) => Err(error),
         }
     }
@@ -193,10 +188,8 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_release_answers_that_it_does_not_know_the_call() {
+    fn a_refusal_in_place_of_a_reply_is_its_error() {
         let answer = |error| wire::encode(&Err::<Response, Error>(error)).unwrap();
-        let refusal = wire::decode::<Request>(&Call::Capabilities.encode().unwrap()).unwrap_err();
-        assert_eq!(Reply::decode(&answer(refusal)), Ok(Reply::Unknown));
         let busy = Error::Busy { peer: PeerId::from_bytes([1; 32]), retry_after_ms: 5 };
         assert_eq!(Reply::decode(&answer(busy.clone())), Err(busy));
     }

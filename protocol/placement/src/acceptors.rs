@@ -23,8 +23,9 @@ pub struct NamePlacement {
 
 impl NamePlacement {
     pub fn of(layout: &Layout) -> Self {
-        let prepare = |group: &[Member]| AcceptorGroup::new(group, layout.register_owners());
-        Self { current: prepare(&layout.members), previous: layout.previous.as_deref().map(prepare) }
+        let prepare = |group: &[Member], rule| AcceptorGroup::new(group, rule, layout.register_owners());
+        let previous = layout.previous.as_deref().map(|group| prepare(group, layout.previous_rule));
+        Self { current: prepare(&layout.members, layout.rule), previous }
     }
 
     /// Returns the acceptors of `key` in each group.
@@ -53,9 +54,8 @@ enum Candidates {
 }
 
 impl AcceptorGroup {
-    /// Prepares a group under its own rule. `acceptors` is [`Layout::register_owners`].
-    pub fn new(group: &[Member], acceptors: usize) -> Self {
-        let rule = PlacementRule::of(group);
+    /// Prepares a group under a rule. `acceptors` is [`Layout::register_owners`].
+    pub fn new(group: &[Member], rule: PlacementRule, acceptors: usize) -> Self {
         if rule == PlacementRule::Legacy {
             return Self { acceptors, candidates: Candidates::Legacy(Group::new(group)) };
         }

@@ -22,13 +22,8 @@ pub struct FaultTolerance {
 }
 
 impl FaultTolerance {
-    /// Analyzes a group under its own rule. `acceptors` is [`shoal_types::Layout::register_owners`].
-    pub fn new(group: &[Member], acceptors: usize) -> Self {
-        Self::under(PlacementRule::of(group), group, acceptors)
-    }
-
-    /// Analyzes a group as if it followed `rule`.
-    pub fn under(rule: PlacementRule, group: &[Member], acceptors: usize) -> Self {
+    /// Analyzes a group under a rule. `acceptors` is [`shoal_types::Layout::register_owners`].
+    pub fn new(group: &[Member], rule: PlacementRule, acceptors: usize) -> Self {
         let mut zones = Vec::from_iter(by_zone(group));
         zones.sort_by_key(|(_, members)| std::cmp::Reverse(members.len()));
         let sizes: Vec<usize> = zones.iter().map(|(_, members)| members.len()).collect();
@@ -112,7 +107,7 @@ impl Outage<'_> {
 
 /// Whether the balanced rule gives some zone fewer of a name's acceptors than the legacy rule can.
 ///
-/// Other groups keep the legacy rule, so that peers of earlier releases can take part. With five acceptors it holds
+/// Other groups keep the legacy rule. With five acceptors it holds
 /// for exactly three zones, if one has at least three members and another at least two.
 pub fn needs_balancing(group: &[Member], acceptors: usize) -> bool {
     let sizes: Vec<usize> = by_zone(group).values().map(Vec::len).collect();

@@ -112,30 +112,6 @@ pub fn rank<'a>(key: PlacementKey, members: impl IntoIterator<Item = &'a Member>
     RankedMembers::new(key, members).collect()
 }
 
-/// Whether `member` is none of the `replicas` owners of `key` beside the `others`, and
-/// so of no larger group.
-#[deprecated(note = "use `owners`")]
-pub fn is_beyond<'a>(
-    key: PlacementKey,
-    member: &Member,
-    others: impl IntoIterator<Item = &'a Member>,
-    _zones: usize,
-    replicas: usize,
-) -> bool {
-    let mut all: Vec<&Member> = others.into_iter().collect();
-    all.push(member);
-    !owners(key, all, replicas).contains(&member.id)
-}
-
-#[deprecated(note = "use `max_owners_within`")]
-pub fn most_owners_among<'a>(
-    members: impl IntoIterator<Item = &'a Member>,
-    replicas: usize,
-    is_one: impl Fn(&Member) -> bool,
-) -> usize {
-    max_owners_within(members, replicas, is_one)
-}
-
 fn first_word(bytes: &[u8; 32]) -> u64 {
     let mut word = [0; 8];
     word.copy_from_slice(&bytes[..8]);

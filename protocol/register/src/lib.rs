@@ -48,11 +48,6 @@ mod quorum;
 #[cfg(test)]
 mod simulation;
 
-#[deprecated(note = "use `merkle`")]
-pub mod sums {
-    pub use crate::merkle::{hash_of, leaf_of};
-}
-
 pub use acceptor::{Acceptor, Change};
 #[doc(hidden)]
 pub use proposal::ChosenValue;

@@ -3,7 +3,6 @@
 mod attempt;
 mod backoff;
 mod chain;
-mod former_names;
 mod outcome;
 mod phase;
 mod quorum_read;

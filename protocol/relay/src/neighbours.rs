@@ -13,7 +13,6 @@ const GUESTS_ASKED: usize = 2;
 struct Neighbour {
     health: Health,
     is_guest: bool,
-    knows_relays: bool,
 }
 
 #[derive(Default)]
@@ -23,8 +22,8 @@ pub(crate) struct Neighbours {
 }
 
 impl Neighbours {
-    pub(crate) fn insert(&mut self, peer: PeerId, info: &PeerInfo, health: Health, knows_relays: bool) {
-        self.linked.insert(peer, Neighbour { health, is_guest: info.is_guest(), knows_relays });
+    pub(crate) fn insert(&mut self, peer: PeerId, info: &PeerInfo, health: Health) {
+        self.linked.insert(peer, Neighbour { health, is_guest: info.is_guest() });
     }
 
     /// Returns its health, if it was a neighbour.
@@ -41,10 +40,6 @@ impl Neighbours {
         self.linked.contains_key(&peer)
     }
 
-    pub(crate) fn takes_envelopes(&self, peer: PeerId) -> bool {
-        self.linked.get(&peer).is_some_and(|neighbour| neighbour.knows_relays)
-    }
-
     /// Notes that a neighbour has served as a relay.
     pub(crate) fn prove(&mut self, relay: PeerId) {
         self.proven.retain(|proven| *proven != relay);
@@ -55,7 +50,7 @@ impl Neighbours {
     /// The neighbours to ask after so many failed searches: proven ones, so many members, and perhaps some guests.
     /// Searches of one width take them in turn, from a place that `draw` decides.
     pub(crate) fn candidates(&self, members: usize, failures: u32, draw: usize) -> Vec<PeerId> {
-        let is_fit = |neighbour: &Neighbour| neighbour.knows_relays && neighbour.health == Health::Alive;
+        let is_fit = |neighbour: &Neighbour| neighbour.health == Health::Alive;
         let next = |is_guest: bool, wanted: usize| {
             let fit = self.linked.iter().filter(move |(_, it)| is_fit(it) && it.is_guest == is_guest);
             let count = fit.clone().count();

@@ -136,7 +136,7 @@ impl Routes {
 
     /// Whether this peer can forward to that one.
     pub fn can_forward(&self, to: PeerId) -> bool {
-        self.neighbours.takes_envelopes(to)
+        self.neighbours.contains(to)
     }
 
     /// The routes of this peer, which is `me`.
@@ -158,8 +158,8 @@ impl Routes {
         self.way(peer)
     }
 
-    /// A direct link has opened. It replaces a route. Only a peer that knows relays is sent envelopes.
-    pub fn link_up(&mut self, peer: PeerId, info: Arc<PeerInfo>, knows_relays: bool) {
+    /// A direct link has opened. It replaces a route.
+    pub fn link_up(&mut self, peer: PeerId, info: Arc<PeerInfo>) {
         self.end_route_if_restarted(peer, &info);
         self.set_relay(peer, None);
         let health = self.unlinked.swap_remove(&peer).map_or(Health::Dead, |unlinked| unlinked.health);
@@ -167,7 +167,7 @@ impl Routes {
         if self.unlinked.len() < self.unlinked.capacity() / 8 {
             self.unlinked.shrink_to(2 * self.unlinked.len());
         }
-        self.neighbours.insert(peer, &info, health, knows_relays);
+        self.neighbours.insert(peer, &info, health);
         self.actions.push(Action::Up { peer, info });
     }
 

@@ -1,7 +1,9 @@
 //! How a connector gets on with its source. It is the source's memo, and is written with each append.
 
 use bytes::Bytes;
-use shoal_types::{Live, LiveKind, wire};
+use serde::{Deserialize, Serialize};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Live, LiveKind};
 
 /// A source counts as failing when so many records were set aside since its last row.
 const FAILING_IN_A_ROW: u64 = 10;
@@ -9,7 +11,7 @@ const FAILING_IN_A_ROW: u64 = 10;
 /// The characters that are kept of a reason.
 const REASON_CHARS_MAX: usize = 400;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedState {
     /// What the other system has beyond the position: records, files, or bytes of a database's log.
     pub behind: u64,
@@ -22,16 +24,18 @@ pub struct FeedState {
     pub reason: Option<String>,
 }
 
+impl Stored for FeedState {
+    const KIND: Kind = Kind::FeedState;
+}
+
 impl FeedState {
     pub fn of(live: &Live) -> Self {
-        let stored = (live.definition.kind == LiveKind::Source).then(|| wire::decode(&live.memo).ok());
-        let (behind, behind_since_us, set_aside, set_aside_in_a_row, reason) = stored.flatten().unwrap_or_default();
-        Self { behind, behind_since_us, set_aside, set_aside_in_a_row, reason }
+        let stored = (live.definition.kind == LiveKind::Source).then(|| shoal_stored::decode(&live.memo).ok());
+        stored.flatten().unwrap_or_default()
     }
 
     pub fn encode(&self) -> Bytes {
-        let Self { behind, behind_since_us, set_aside, set_aside_in_a_row, reason } = self;
-        wire::encode(&(behind, behind_since_us, set_aside, set_aside_in_a_row, reason)).unwrap_or_default()
+        shoal_stored::encode(self).unwrap_or_default()
     }
 
     /// Without the time of the oldest record, the lag counts from when the source fell behind.

@@ -43,12 +43,9 @@ pub use feed_state::FeedState;
 pub use idleness::{Pauses, QuietInput, idle_after, is_quiet_since, next_tick_us, wait_for};
 pub use partitions::Partitions;
 pub use requests::{
-    Archiving, MadeRequest, REMEMBERED_MS, REMEMBERED_REQUESTS, REQUESTS_MAX, RequestDigest, has_many_requests,
-    has_requests_since, next_archiving, recent_request, remember, request_archive,
+    Archiving, MadeRequest, REMEMBERED_MS, REMEMBERED_REQUESTS, RequestDigest, has_many_requests, has_requests_since,
+    next_archiving, recent_request, remember, request_archive,
 };
 pub use retention::{expire, expired_until, has_expired};
 pub use status::{error_of, status};
 pub use step::{StepResult, check_input, commit_step, is_step_due, read_until};
-
-#[deprecated(note = "use `KeeperFailover`")]
-pub type Turn = KeeperFailover;

@@ -9,9 +9,6 @@ use shoal_types::{Block, Live, RequestId, Run};
 pub const REMEMBERED_MS: u64 = 5 * 60_000;
 pub const REMEMBERED_REQUESTS: u64 = 50_000;
 
-/// The requests that a peer of 0.3.0 expects in the register. It knows no archive.
-pub const REQUESTS_MAX: usize = 1_024;
-
 /// The register keeps the requests of so many appends. An appender that has looked the archive up fewer appends
 /// ago need not look again.
 const RECENT_APPENDS: u64 = 16;
@@ -97,7 +94,7 @@ pub fn has_requests_since(source: &Live, seen: &Live) -> bool {
 
 /// Whether requests come faster than they are archived.
 pub fn has_many_requests(source: &Live) -> bool {
-    next_archiving(source, REQUESTS_MAX).is_some_and(|it| it.moved.len() >= 2 * MOVED_BY_APPENDERS)
+    next_archiving(source).is_some_and(|it| it.moved.len() >= 2 * MOVED_BY_APPENDERS)
 }
 
 /// Requests on their way from the register to the archive.
@@ -109,10 +106,10 @@ pub struct Archiving<'a> {
     moved: &'a [(RequestId, u64)],
 }
 
-/// What to archive next, if at least `staying` requests are to stay. Those of one append move together.
-pub fn next_archiving(source: &Live, staying: usize) -> Option<Archiving<'_>> {
-    let oldest_staying = requests_in(&source.requests).nth_back(staying)?.append;
-    let border = oldest_staying.min(source.log.end.append.saturating_sub(RECENT_APPENDS));
+/// What to archive next. Those of one append move together.
+pub fn next_archiving(source: &Live) -> Option<Archiving<'_>> {
+    let latest = requests_in(&source.requests).next_back()?.append;
+    let border = latest.min(source.log.end.append.saturating_sub(RECENT_APPENDS));
     let (count, first) = requests_in(&source.requests).enumerate().find(|(_, it)| it.append >= border)?;
     let moved = &source.requests[..source.requests.iter().position(|(id, _)| *id == first.id)?];
     // As in a binary counter, so a request is rewritten seven times at most.

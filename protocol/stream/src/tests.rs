@@ -82,7 +82,7 @@ fn a_source_remembers_requests_by_time_and_by_number_in_a_short_value() {
             let seen = source.clone();
             source.log.end.append = append;
             (20 * (append - 1)..20 * append).for_each(|n| remember(&mut source, id(n), digest));
-            if let Some(archiving) = next_archiving(&seen, 0) {
+            if let Some(archiving) = next_archiving(&seen) {
                 let joined: Vec<_> = archiving.joined.iter().filter_map(|it| it.content.inline.clone()).collect();
                 let (count, bytes) = archiving.encode(&joined);
                 let mut new = block(count, 0);

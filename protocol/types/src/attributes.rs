@@ -111,7 +111,7 @@ impl StoredObject {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AppliedRequests, Etag, Format, NameValue, wire};
+    use crate::{Etag, Format};
 
     fn manifest(md5: Option<&str>) -> Manifest {
         Manifest {
@@ -128,15 +128,6 @@ mod tests {
 
     fn tagged(bytes: usize) -> Attributes {
         Attributes { tags: [("k".into(), "v".repeat(bytes - 1))].into(), ..Attributes::default() }
-    }
-
-    #[test]
-    fn only_an_object_with_attributes_has_a_value_that_earlier_releases_cannot_read() {
-        let of = |manifest, attributes| NameValue::described(manifest, attributes, AppliedRequests::default(), None);
-        assert_eq!(of(manifest(None), Attributes::default()), NameValue::Object(manifest(None)));
-        let told = Manifest { reading: Some("header => false".into()), ..manifest(None) };
-        let value = wire::encode(&of(told.clone(), tagged(9))).unwrap();
-        assert_eq!(wire::decode::<NameValue>(&value).unwrap().into_object(), Some((told, tagged(9))));
     }
 
     #[test]

@@ -53,6 +53,11 @@ impl QuerySource {
     /// The name of the front end for SQL text.
     pub const SQL: &str = "sql";
 
+    /// Whether it holds SQL text, perhaps with parameters or a session. Any later release can plan that.
+    pub fn is_sql(&self) -> bool {
+        [Self::SQL, "sql-with-parameters", "sql-in-session", "sql-script"].contains(&self.front_end.as_str())
+    }
+
     pub fn sql(text: &str) -> Self {
         Self { front_end: Self::SQL.into(), bytes: Bytes::copy_from_slice(text.as_bytes()) }
     }

@@ -1,18 +1,12 @@
 //! The layout: the members of the mesh, and the share of each.
 
-mod former;
 mod placement_rule;
 
 pub use placement_rule::PlacementRule;
 use serde::de::Error as _;
-use serde::ser::SerializeStruct;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::{MeshId, PeerId};
-
-/// Added to the encoded number of replicas if a group is balanced. Releases before 0.6.0 would choose other
-/// acceptors, and refuse the layout because that number is out of range.
-const BALANCED_FLAG: u32 = 0x40;
 
 /// One member of a layout.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,8 +19,7 @@ pub struct Member {
     pub zone: String,
     /// Its share of the data relative to the others'. 0 holds none.
     pub weight: u32,
-    /// The revision of the member's attributes from which this was made. Its high bits record the
-    /// group's [`PlacementRule`]; [`Member::role_revision`] leaves them out.
+    /// The revision of the member's attributes from which this was made.
     pub revision: u64,
     /// The layout version in which it joined. A member that left and returns has a later one:
     /// the register state that it had before is discarded.
@@ -38,7 +31,7 @@ pub struct Member {
 /// Linearizable: version `v + 1` is decided by a majority of the members of version `v`, or of
 /// those being replaced while it is joint. The owners of a key are a pure function of this
 /// value. So two peers with the same version agree on them without asking.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Layout {
     pub mesh: MeshId,
     /// Never `u64::MAX`, so that there is a next one.
@@ -52,10 +45,15 @@ pub struct Layout {
     #[serde(deserialize_with = "previous")]
     pub previous: Option<Vec<Member>>,
     /// Copies of each chunk (R), capped by the number of members: 1–7. Placement depends on it,
-    /// so the founder of the mesh sets it for all later versions. Must stay last:
-    /// [`Layout::decode_kept`] relies on it.
+    /// so the founder of the mesh sets it for all later versions.
     #[serde(deserialize_with = "replicas")]
     pub replicas: u32,
+    /// The rule that chooses the acceptors among `members`.
+    pub rule: PlacementRule,
+    /// The rule among `previous`. It has no meaning unless the layout is joint.
+    pub previous_rule: PlacementRule,
+    /// The rule that the mesh wants until an operator chooses one.
+    pub default_rule: PlacementRule,
 }
 
 /// Identifies a layout. Versions of two meshes do not compare.
@@ -77,7 +75,19 @@ impl Layout {
     /// The first version: a mesh of one peer, with this number of copies of each chunk.
     pub fn first(mesh: MeshId, member: Member, replicas: u32) -> Self {
         let replicas = replicas.clamp(1, Self::REPLICAS_MAX);
-        Self { mesh, version: 1, members: vec![Member { since: 1, ..member }], previous: None, replicas }
+        Self::settled(mesh, 1, vec![Member { since: 1, ..member }], replicas)
+    }
+
+    /// Returns a layout that is not joint, under the legacy rule. `members` must be sorted by id.
+    pub fn settled(mesh: MeshId, version: u64, members: Vec<Member>, replicas: u32) -> Self {
+        let (rule, default_rule) = (PlacementRule::Legacy, PlacementRule::Balanced);
+        Self { mesh, version, members, previous: None, replicas, rule, previous_rule: rule, default_rule }
+    }
+
+    /// Sets the rule of the present members.
+    #[must_use]
+    pub fn with_rule(self, rule: PlacementRule) -> Self {
+        Self { rule, ..self }
     }
 
     /// The next version, which is joint: `members` replace the present ones. A peer that is in
@@ -89,20 +99,24 @@ impl Layout {
         for member in &mut members {
             member.since = self.since(member.id).unwrap_or(version);
         }
-        Self { mesh: self.mesh, version, members, previous: Some(self.members.clone()), replicas: self.replicas }
+        Self { version, members, previous: Some(self.members.clone()), previous_rule: self.rule, ..*self }
     }
 
     /// The next version, which is joint as well: other members replace the same ones as in this
     /// version, because the intended ones are gone.
     pub fn amend_joint(&self, members: Vec<Member>) -> Self {
-        let replaced = self.previous.clone().unwrap_or_else(|| self.members.clone());
-        Self { previous: Some(replaced), ..self.enter_joint(members) }
+        Self { previous: Some(self.voters().to_vec()), previous_rule: self.voters_rule(), ..self.enter_joint(members) }
     }
 
     /// The members that decide the next version. While joint, that is the group being replaced:
     /// every decision needs its agreement, so it can go on alone if the new members are gone.
     pub fn voters(&self) -> &[Member] {
         self.previous.as_deref().unwrap_or(&self.members)
+    }
+
+    /// Returns the rule among the [voters](Self::voters).
+    pub fn voters_rule(&self) -> PlacementRule {
+        if self.is_joint() { self.previous_rule } else { self.rule }
     }
 
     /// The next version, without the previous members.
@@ -147,26 +161,17 @@ impl Layout {
         std::iter::once(self.members.as_slice()).chain(self.previous.as_deref())
     }
 
+    /// Returns the same groups, each with its rule.
+    pub fn groups_with_rules(&self) -> impl Iterator<Item = (&[Member], PlacementRule)> {
+        self.groups().zip([self.rule, self.previous_rule])
+    }
+
     /// The members of all groups, each once, by id.
     pub fn everyone(&self) -> Vec<PeerId> {
         let mut ids: Vec<PeerId> = self.groups().flatten().map(|member| member.id).collect();
         ids.sort();
         ids.dedup();
         ids
-    }
-}
-
-impl Serialize for Layout {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let is_flagged = self.has_balanced_group() && !serializer.is_human_readable();
-        let replicas = if is_flagged { self.replicas | BALANCED_FLAG } else { self.replicas };
-        let mut fields = serializer.serialize_struct("Layout", 5)?;
-        fields.serialize_field("mesh", &self.mesh)?;
-        fields.serialize_field("version", &self.version)?;
-        fields.serialize_field("members", &self.members)?;
-        fields.serialize_field("previous", &self.previous)?;
-        fields.serialize_field("replicas", &replicas)?;
-        fields.end()
     }
 }
 
@@ -183,7 +188,7 @@ fn version<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> 
 }
 
 fn replicas<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
-    let replicas = u32::deserialize(deserializer)? & !BALANCED_FLAG;
+    let replicas = u32::deserialize(deserializer)?;
     let is_sane = (1..=Layout::REPLICAS_MAX).contains(&replicas);
     if is_sane { Ok(replicas) } else { Err(D::Error::custom("a number of copies out of range")) }
 }
@@ -249,6 +254,7 @@ mod tests {
             members: members(present),
             previous: previous.map(members),
             replicas: 3,
+            ..Layout::first(MeshId::from_bytes([1; 16]), member(1), 3)
         };
         let good = layout(u64::MAX - 1, &[1, 2], Some(&[2, 3]));
         assert_eq!(wire::decode::<Layout>(&wire::encode(&good).unwrap()).unwrap(), good);

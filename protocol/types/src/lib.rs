@@ -16,7 +16,6 @@ mod condition;
 mod disaster;
 mod error;
 mod format_detection;
-mod former_names;
 mod hashed;
 mod ids;
 mod job;
@@ -51,7 +50,6 @@ pub use bucket_limits::{BucketLimits, ExpiryRule, LimitsChange};
 pub use condition::{DiskState, Garbage, LastScrub, PeerCondition, ScrubProgress};
 pub use disaster::{RecoveryRecord, Survivor};
 pub use error::{Error, ErrorClass, ErrorCode, Result};
-pub use former_names::*;
 pub use hashed::HashedChunk;
 pub use ids::{
     ChunkId, FragmentId, JobId, KeyId, MeshId, ParseIdError, PeerId, RequestId, ResultKey, StageId, TaskId, UploadId,
@@ -85,8 +83,8 @@ pub use secret::{SecretText, Secrets};
 pub use settings::MeshSettings;
 pub use slice::SliceProof;
 pub use streams::{
-    AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, Position, Run,
-    Segment, ViewMode, WatermarkRule,
+    AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, PlannerVersion,
+    Position, Run, Segment, ViewMode, WatermarkRule,
 };
 pub use transfer::{Location, Transfer, TransferOutcome, TransferUpdate};
 pub use usage::{LinkRoute, PeerLink, PeerUsage, ProcessUsage};

@@ -5,6 +5,7 @@ mod format;
 mod manifest;
 mod name;
 mod name_value;
+mod packed_chunks;
 
 pub use etag::Etag;
 pub use format::Format;

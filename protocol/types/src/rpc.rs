@@ -75,10 +75,6 @@ pub enum Request {
     RoleChange(RoleChange),
     /// Jobs that the receiver coordinates, or has coordinated lately.
     JobList,
-    /// One of them in full.
-    JobShow {
-        job: JobId,
-    },
     /// Whether the receiver coordinates this job now. A peer that retains outputs asks
     /// when it has not heard from the coordinator for a while.
     IsJobRunning {
@@ -153,7 +149,7 @@ pub enum Request {
     ProgramReport {
         job: JobId,
     },
-    /// Like [`Request::JobShow`], with more of the job.
+    /// Asks for a job that the receiver coordinates or remembers.
     JobDetails {
         job: JobId,
     },
@@ -264,7 +260,6 @@ pub enum Response {
     },
     Has(Vec<bool>),
     Jobs(Vec<JobSummary>),
-    Job(Option<JobSummary>),
     Runs(bool),
     Secrets(Secrets),
     Examined(ExamineReply),

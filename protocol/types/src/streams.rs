@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-pub use self::definition::{LiveDefinition, LiveKind, LiveRef, ViewMode, WatermarkRule};
+pub use self::definition::{LiveDefinition, LiveKind, LiveRef, PlannerVersion, ViewMode, WatermarkRule};
 pub use self::log::{Block, Log, Mark, Segment};
 pub use self::status::{AppendReceipt, InputStatus, LiveStatus};
 use crate::{Caller, ChunkRef, Error, Etag, Format, Manifest, ObjectName, RequestId};

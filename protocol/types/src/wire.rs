@@ -1,4 +1,4 @@
-//! Frames: a format version and a postcard body.
+//! Frames: the messages between peers of one protocol. Nothing is stored this way; `shoal-stored` does that.
 //!
 //! ```text
 //!   0        1                    n

@@ -380,7 +380,7 @@ impl Host {
             zone: self.zone.clone(),
             weight: self.weight,
             addresses: vec![id.address()],
-            version: self.version.into(),
+            version: "simulated".into(),
             incarnation,
             machine: u64::from(id.0),
             pid: 1,

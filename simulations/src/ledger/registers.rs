@@ -42,7 +42,7 @@ impl Registers {
         }
         let RegisterKey::Object(name) = &entry.key else { return };
         if self.newest.get(name).is_none_or(|(newest, _)| entry.accepted > *newest) {
-            let value: Option<NameValue> = entry.value.as_ref().and_then(|value| wire::decode(value).ok());
+            let value: Option<NameValue> = entry.value.as_ref().and_then(|value| shoal_stored::decode(value).ok());
             let listed = value.iter().flat_map(NameValue::chunks).map(|chunk| chunk.id).collect();
             self.newest.insert(name.clone(), (entry.accepted, listed));
         }

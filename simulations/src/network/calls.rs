@@ -23,6 +23,9 @@ pub(crate) struct Calls {
     /// Counted from when a test wants to know.
     #[cfg(test)]
     pub(crate) asked: Option<Asked>,
+    /// Whether calls to relays fail, so that no peer finds one.
+    #[cfg(test)]
+    pub(crate) blocks_relays: bool,
 }
 
 /// What peers ask each other.
@@ -143,6 +146,10 @@ impl World {
     /// Asks over the link; ready with the answer, whenever it comes.
     pub(crate) async fn call(&self, from: HostId, to: HostId, peer: PeerId, frame: Bytes) -> Result<Bytes> {
         let epoch = self.link(from, to).await.map_err(|why| Error::Unreachable { peer, why })?;
+        #[cfg(test)]
+        if self.state().network.calls.blocks_relays && shoal_relay::Envelope::is_around(&frame) {
+            return Err(Error::Unreachable { peer, why: "it relays nothing".into() });
+        }
         let (answer, answered) = oneshot::channel();
         let waiting = {
             let mut state = self.state();

@@ -99,7 +99,7 @@ impl WitnessedStore {
         let wrong = {
             let mut state = self.world.state();
             let ledger = &mut state.ledger;
-            match wire::decode::<Layout>(note) {
+            match shoal_stored::decode::<Layout>(note) {
                 Ok(layout) => ledger.layouts.seen(self.peer, Place::OnDisk, &Arc::new(layout)),
                 Err(_) => {
                     ledger.layouts.left(self.peer);

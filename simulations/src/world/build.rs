@@ -42,7 +42,6 @@ impl World {
                 zone: spec.zone,
                 weight: spec.weight,
                 is_guest: false,
-                version: "simulated",
                 slots: spec.slots,
                 disk: SimDisk::new(random(200).next_u64(), spec.disk),
                 join: if n == 0 { Vec::new() } else { vec![HostId(0)] },
@@ -94,22 +93,16 @@ impl World {
             members.sort_by_key(|member| member.id);
             let mut mesh = [0; 16];
             mesh[..8].copy_from_slice(&self.random(&[300]).next_u64().to_le_bytes());
-            let mut layout = Layout {
-                mesh: MeshId::for_new_mesh(mesh),
-                version: 1,
-                members,
-                previous: None,
-                replicas: self.config().replicas,
-            };
+            let mut layout = Layout::settled(MeshId::from_bytes(mesh), 1, members, self.config().replicas);
             if shoal_placement::needs_balancing(&layout.members, layout.register_owners()) {
-                PlacementRule::Balanced.apply_to(&mut layout.members);
+                layout.rule = PlacementRule::Balanced;
             }
             let present = (0u32..).zip(&state.hosts).filter(|(_, host)| host.held == 0 && !host.is_guest);
             let addresses: Vec<(PeerId, Vec<String>)> =
                 present.map(|(n, host)| (host.id, vec![HostId(n).address()])).collect();
             (layout, addresses)
         };
-        let note = wire::encode(&layout)?;
+        let note = shoal_stored::encode(&layout)?;
         let mut random = self.random(&[301]);
         for id in self.hosts() {
             let (peer, disk) = {
@@ -130,7 +123,7 @@ impl World {
             };
             let store: Arc<dyn shoal_ports::Store> = Arc::new(LocalStore::open(disk.mount(), config)?);
             store.note_put("layout", &note)?;
-            store.note_put("addresses", &wire::encode(&known)?)?;
+            store.note_put("addresses", &shoal_stored::encode(&Addresses { peers: known })?)?;
         }
         Ok(())
     }
@@ -138,3 +131,13 @@ impl World {
 
 /// Addresses of others that a peer of a formed mesh remembers.
 const REMEMBERED: usize = 64;
+
+/// The note in which a peer remembers those addresses.
+#[derive(serde::Serialize, serde::Deserialize)]
+struct Addresses {
+    peers: BTreeMap<PeerId, Vec<String>>,
+}
+
+impl shoal_stored::Stored for Addresses {
+    const KIND: shoal_stored::Kind = shoal_stored::Kind::Addresses;
+}

@@ -1,7 +1,5 @@
 //! Frames as peers send them.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use serde::Serialize;
 use shoal_relay::Envelope;
@@ -48,7 +46,7 @@ fn manifest() -> Manifest {
 }
 
 fn entry() -> RegisterEntry {
-    let value = wire::encode(&NameValue::Object(manifest())).ok();
+    let value = shoal_stored::encode(&NameValue::object(manifest())).ok();
     RegisterEntry {
         key: RegisterKey::Object("b/k".parse().unwrap()),
         promised: ballot(),
@@ -145,7 +143,6 @@ pub(crate) fn requests() -> Vec<Vec<u8>> {
             limit: 9,
         },
         Request::ChunkHas { chunks: vec![ChunkId::of(b"x"); 3] },
-        Request::JobShow { job: JobId::from_bytes([1; 10]) },
         Request::IsEmpty { replicas: 3 },
         Request::JobRelease { job: JobId::from_bytes([1; 10]) },
         Request::RecoveryStats,
@@ -182,7 +179,7 @@ pub(crate) fn answers() -> Vec<Vec<u8>> {
         Ok(Response::Entries { entries: vec![entry()], more: true }),
         Ok(Response::Has(vec![true, false])),
         Ok(Response::Jobs(vec![summary(); 2])),
-        Ok(Response::Job(Some(summary()))),
+        Ok(Response::Jobs(vec![summary()])),
         Ok(Response::RecoveryStats(None)),
         Ok(Response::ReferencedChunks { chunks: vec![0, u64::MAX], next: Some(ReferencesFrom::InUse(None)) }),
         Ok(Response::RecoveryStats(Some(RecoveryStats {
@@ -245,34 +242,35 @@ pub(crate) fn flow_answers() -> Vec<Vec<u8>> {
     seeds
 }
 
+fn stored<T: shoal_stored::Stored>(values: impl IntoIterator<Item = T>) -> Vec<Vec<u8>> {
+    values.into_iter().map(|value| shoal_stored::encode(&value).expect("a seed encodes").to_vec()).collect()
+}
+
 pub(crate) fn all_kept() -> Vec<Vec<u8>> {
-    let addresses: BTreeMap<_, _> = (0..3).map(|n| (peer(n), vec![format!("10.0.0.{n}:7000")])).collect();
-    let mut seeds = frames([layout(), layout().leave_joint()]);
-    let appends = AppliedRequests::default().and(RequestId::from_bytes([1; 16])).and(RequestId::from_bytes([2; 16]));
-    let gone = NameValue::TombstoneWithRequests { nonce: 7, appends: appends.clone() };
-    let told = NameValue::of(Manifest { reading: Some("delim => ';'".into()), ..manifest() }, appends.clone());
+    let mut seeds = stored([layout(), layout().leave_joint()]);
+    let requests = AppliedRequests::default().and(RequestId::from_bytes([1; 16])).and(RequestId::from_bytes([2; 16]));
     let attributes =
         Attributes { tags: [("k".into(), "v".into())].into(), part_bytes: vec![1], ..Attributes::default() };
-    let described = NameValue::described(manifest(), attributes, appends.clone(), None);
-    let appended = NameValue::Appended { manifest: manifest(), appends };
-    let former = NameValue::Noncurrent { manifest: manifest(), replaced_ms: u64::MAX };
-    seeds.extend(frames([
-        NameValue::Object(manifest()),
-        NameValue::Tombstone { nonce: 7 },
-        appended,
-        former,
-        gone,
-        told,
-        described,
+    seeds.extend(stored([
+        NameValue::object(Manifest { reading: Some("delim => ';'".into()), ..manifest() }),
+        NameValue::version(manifest(), attributes.clone(), u64::MAX),
+        NameValue::Object {
+            manifest: manifest(),
+            attributes: Box::new(attributes),
+            requests: requests.clone(),
+            replaced_ms: None,
+        },
+        NameValue::tombstone(7),
+        NameValue::Tombstone { nonce: 7, requests, deleted_ms: Some(9) },
     ]));
-    seeds.extend(frames([BucketSettings { history_s: 86_400, replicas: Some(1), write_copies: None }]));
+    // An inline object in version 1.
+    seeds.push(b"\x01\x00\x01\x01e\x00\x04\x09\x00\x01\x01x".to_vec());
+    seeds.extend(stored([BucketSettings { history_s: 86_400, replicas: Some(1), write_copies: None }]));
     let version = RegisterKey::Version("b/k".parse().unwrap(), 7);
     seeds.extend(frames([RegisterEntry { key: version, ..entry() }]));
     seeds.extend(frames([RegisterEntry { key: RegisterKey::Bucket("b".parse().unwrap()), ..entry() }]));
     seeds.extend(frames([entry()]));
-    seeds.extend(frames([1_800_000_000_000u64]));
-    seeds.extend(frames([LastScrub { ended_ms: 1_800_000_000_000, copies: 7, ..LastScrub::default() }]));
-    seeds.extend(frames([addresses]));
+    seeds.extend(stored([LastScrub { ended_ms: 1_800_000_000_000, copies: 7, ..LastScrub::default() }]));
     seeds.extend(frames(["bucket/key"]));
     seeds
 }

@@ -110,7 +110,3 @@ pub use stream_source::{BatchLimit, DeltaPosition, DeltaSlice, RemovalPolicy};
 pub use transaction::{Isolation, PartitionTest, PartitionValues, Transaction};
 pub use trash::{DroppedTable, Trash};
 pub use undecided::DecidingStep;
-
-/// The former name of [`StreamProgress`].
-#[deprecated(note = "use `StreamProgress`")]
-pub type Progress = StreamProgress;

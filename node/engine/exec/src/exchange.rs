@@ -39,27 +39,3 @@ pub use size::VIEW_BYTES;
 pub(crate) use size::{row_bytes, value_bytes};
 pub use sizes::bucket_sizes;
 pub use spill::SpillDir;
-
-/// The former name of [`InputPortion`].
-#[deprecated(note = "use `InputPortion`")]
-pub type Portion = InputPortion;
-
-/// The former name of [`ProducerSlice`].
-#[deprecated(note = "use `ProducerSlice`")]
-pub type Slice = ProducerSlice;
-
-/// The former name of [`TaskOutputs`].
-#[deprecated(note = "use `TaskOutputs`")]
-pub type Outputs = TaskOutputs;
-
-/// The former name of [`TaskOutput`].
-#[deprecated(note = "use `TaskOutput`")]
-pub type Output = TaskOutput;
-
-/// The former name of [`GatherOrder`].
-#[deprecated(note = "use `GatherOrder`")]
-pub type Gather = GatherOrder;
-
-/// The former name of [`OutputSelection`].
-#[deprecated(note = "use `OutputSelection`")]
-pub type Selection = OutputSelection;

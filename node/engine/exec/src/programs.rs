@@ -40,27 +40,3 @@ pub use portions::{PORTION_COLUMN, portion_position};
 pub use records::records_schema;
 pub use runner::ProgramRunner;
 pub use step::{OutputNames, ProgramFeed, ProgramRole, ProgramStep, ProgramWork, StepOutput};
-
-/// The former name of [`CommandTemplate`].
-#[deprecated(note = "use `CommandTemplate`")]
-pub type Template = CommandTemplate;
-
-/// The former name of [`ProgramRunner`].
-#[deprecated(note = "use `ProgramRunner`")]
-pub type Runner = ProgramRunner;
-
-/// The former name of [`ProgramWork`].
-#[deprecated(note = "use `ProgramWork`")]
-pub type Work = ProgramWork;
-
-/// The former name of [`ProgramStep`].
-#[deprecated(note = "use `ProgramStep`")]
-pub type Step = ProgramStep;
-
-/// The former name of [`ProgramRole`].
-#[deprecated(note = "use `ProgramRole`")]
-pub type Role = ProgramRole;
-
-/// The former name of [`ProgramFeed`].
-#[deprecated(note = "use `ProgramFeed`")]
-pub type Feed = ProgramFeed;

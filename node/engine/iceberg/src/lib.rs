@@ -40,7 +40,3 @@ pub use metadata::AsOf;
 pub use rest::RestCatalog;
 pub use scan::{DataFile, ScanOptions, SnapshotScan};
 pub use table::IcebergTable;
-
-/// The former name of [`SnapshotScan`].
-#[deprecated(note = "use `SnapshotScan`")]
-pub type Scan = SnapshotScan;

@@ -125,11 +125,3 @@ pub use table_statement::{
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};
-
-/// The former name of [`NamingOutcome`].
-#[deprecated(note = "use `NamingOutcome`")]
-pub type Named = NamingOutcome;
-
-/// The former name of [`DeclaredColumns`].
-#[deprecated(note = "use `DeclaredColumns`")]
-pub type Columns = DeclaredColumns;

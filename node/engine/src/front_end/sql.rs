@@ -28,7 +28,7 @@ use shoal_sql::{
 };
 use shoal_tables::spelling::SpelledColumn;
 use shoal_tables::table::{PathReference, ReadOptions};
-use shoal_types::{Error, JobTerms, QuerySource, Result};
+use shoal_types::{Error, JobTerms, PlannerVersion, QuerySource, Result};
 
 use super::exact_arithmetic::{Quotients, with_bare_numerics, with_plain_types};
 use super::text_casts::read_cast_texts;
@@ -112,12 +112,8 @@ pub(crate) struct SqlQuery {
     zone: Option<String>,
     /// Whether its rows go to a client, and are not stored.
     is_shown: bool,
-    /// Whether a literal that meets a DECIMAL is one.
-    pub(crate) has_decimal_literals: bool,
-    /// Whether plain texts have their meaning, and arithmetic is exact.
-    pub(crate) has_meanings: bool,
-    /// Whether ranks divide into fractions, and equal dates are one key.
-    pub(crate) has_corrections: bool,
+    /// The current one, except in a materialized view of an earlier release.
+    pub(crate) planner_version: PlannerVersion,
     /// In PostgreSQL's dialect, ranks divide as integers.
     is_postgres: bool,
     quotients: Quotients,
@@ -207,9 +203,7 @@ impl SqlQuery {
                 has_samples,
                 zone,
                 is_shown,
-                has_decimal_literals: true,
-                has_meanings: true,
-                has_corrections: true,
+                planner_version: PlannerVersion::CURRENT,
                 is_postgres,
                 quotients,
                 gives_pivot_values,
@@ -270,12 +264,17 @@ impl SqlQuery {
         if exact.is_some() {
             unmark_exact_arithmetic(&mut statement);
         }
-        for statement in exact.iter_mut().chain([&mut statement]).filter(|_| self.has_decimal_literals) {
+        for statement in
+            exact.iter_mut().chain([&mut statement]).filter(|_| self.planner_version >= PlannerVersion::DecimalLiterals)
+        {
             mark_decimal_literals(statement, is_aggregate).map_err(external)?;
         }
         let mut plan = self.plan_statement(statement, session).await;
-        if let Some(mut exact) = exact.filter(|_| self.has_meanings) {
-            mark_exact_arithmetic(&mut exact, self.has_corrections && !self.is_postgres);
+        if let Some(mut exact) = exact.filter(|_| self.planner_version >= PlannerVersion::ExactArithmetic) {
+            mark_exact_arithmetic(
+                &mut exact,
+                self.planner_version >= PlannerVersion::FractionalRanks && !self.is_postgres,
+            );
             plan = with_plain_types(self.plan_statement(exact, session).await, plan, self.quotients, session);
         }
         if self.quotients == Quotients::Created { with_bare_numerics(plan?, session) } else { plan }
@@ -320,11 +319,11 @@ impl ParsedQuery for SqlQuery {
     }
 
     fn heeds(&self, column: &SpelledColumn) -> bool {
-        self.has_meanings || !column.is_plain()
+        self.planner_version >= PlannerVersion::ExactArithmetic || !column.is_plain()
     }
 
     fn merges_equal_dates(&self) -> bool {
-        self.has_corrections
+        self.planner_version >= PlannerVersion::FractionalRanks
     }
 
     fn converts_types(&self) -> bool {

@@ -45,13 +45,7 @@ pub(crate) async fn define_view(
         return Err(Error::invalid(what, "name them: ON kind IN ('a', 'b')"));
     }
     let views = query.derivation.views.clone().into_iter().collect();
-    let mut facts = LiveFacts {
-        views,
-        has_decimal_literals: true,
-        has_meanings: true,
-        has_corrections: true,
-        ..LiveFacts::default()
-    };
+    let mut facts = LiveFacts { views, ..LiveFacts::default() };
     facts.keep_settings(&query.source, view)?;
     facts.note_widths(&query.live)?;
     note_inputs(catalog, query, view, &mut facts).await?;

@@ -9,7 +9,7 @@ use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{Session, SessionSettings, ViewBody};
 use shoal_tables::intake::RecordRules;
-use shoal_types::{Error, LiveDefinition, LiveKind, Mark, QuerySource, Result, ViewMode};
+use shoal_types::{Error, LiveDefinition, Mark, QuerySource, Result, ViewMode};
 
 use super::HIDDEN_COLUMNS;
 use super::changes::Lookup;
@@ -43,12 +43,6 @@ pub(crate) struct LiveFacts {
     pub window_ends: Vec<(i64, i64)>,
     /// The Delta tables that the view follows. It takes in new files of the first; other changes recompute it.
     pub tables: Vec<String>,
-    /// Whether a literal that meets a DECIMAL is one. A view of 0.3.0 has kept its rows with DOUBLEs there.
-    pub has_decimal_literals: bool,
-    /// Whether plain texts have their meaning, and arithmetic is exact. A view of 0.4.0 has kept its rows without that.
-    pub has_meanings: bool,
-    /// Whether ranks divide into fractions, and equal dates are one key. A view of 0.5.0 has kept its rows without that.
-    pub has_corrections: bool,
     /// Tables that had files outside their own bucket, each with a file that stands for such a bucket.
     pub outside_files: Vec<(String, String)>,
     /// Columns of a view's key, each with the column of its runs or of its source that tells which values of it
@@ -80,12 +74,6 @@ pub(crate) struct StatefulFacts {
     pub arrival: Option<usize>,
 }
 
-/// Stands before the facts of a name that 0.3.0 would read wrongly. It then fails, and quotes these words.
-const NEEDS_UPDATE: &[u8] = br#""this source or view needs Shoal 0.4.0: update all peers""#;
-
-/// The same for 0.4.0.
-const NEEDS_COLUMN_HISTORY: &[u8] = br#""this source needs Shoal 0.5.0: update all peers""#;
-
 /// The entry of [`LiveFacts::window_ends`] for sessions, which may end at any time.
 pub(super) const SESSION_ENDS: (i64, i64) = (1, 0);
 
@@ -110,26 +98,12 @@ impl LiveFacts {
         if definition.engine.is_empty() {
             return Ok(Self::default());
         }
-        let json = [NEEDS_UPDATE, NEEDS_COLUMN_HISTORY].iter().find_map(|words| definition.engine.strip_prefix(*words));
-        let json = json.unwrap_or(&definition.engine[..]);
-        serde_json::from_slice(json).map_err(|error| Error::bug(format!("reading a definition: {error}")))
+        serde_json::from_slice(&definition.engine).map_err(|error| Error::bug(format!("reading a definition: {error}")))
     }
 
     pub(crate) fn write_into(&self, definition: &mut LiveDefinition) -> Result<()> {
         let json = serde_json::to_vec(self).map_err(|error| Error::bug(format!("writing a definition: {error}")))?;
-        let mut usual = RecordRules::default();
-        if !definition.columns.iter().any(|(_, of)| of.contains("BLOB")) {
-            usual.binary = self.records.binary;
-        }
-        let is_new = definition.kind == LiveKind::Source && definition.has_primary_key()
-            || self.records != usual
-            || self.stateful.is_some()
-            || self.settings.is_some();
-        definition.engine = match self.history.is_empty() {
-            true if is_new => [NEEDS_UPDATE, &json[..]].concat().into(),
-            true => json.into(),
-            false => [NEEDS_COLUMN_HISTORY, &json[..]].concat().into(),
-        };
+        definition.engine = json.into();
         Ok(())
     }
 
@@ -165,8 +139,7 @@ impl LiveFacts {
             None => QuerySource::sql(&definition.statement),
         };
         let (mut query, _) = SqlQuery::derive(&source, &derivation)?;
-        (query.has_decimal_literals, query.has_meanings) = (self.has_decimal_literals, self.has_meanings);
-        query.has_corrections = self.has_corrections;
+        query.planner_version = definition.planner_version;
         Ok(query)
     }
 

@@ -40,12 +40,12 @@ pub(super) async fn control(catalog: &Catalog<'_>, control: &TransactionControl,
             let transaction = session.open_transaction()?.clone();
             if transaction.has_written() {
                 check_age(catalog).and_then(|()| check_tables_commit_together(catalog))?;
-                commit::commit(catalog, &transaction, &CommitSteps::of(&session, catalog), task_memory_bytes).await?;
+                commit::commit(catalog, &transaction, &CommitSteps::of(&session), task_memory_bytes).await?;
             }
             session.end_committed();
         }
         TransactionControl::Rollback => {
-            let steps = CommitSteps::of(&session, catalog);
+            let steps = CommitSteps::of(&session);
             commit::refuse_if_committed(catalog, session.open_transaction()?, &steps).await?;
             roll_back(catalog, session.open_transaction()?).await?;
             session.abandon_transaction();
@@ -105,7 +105,7 @@ pub(super) fn check_age(catalog: &Catalog<'_>) -> Result<()> {
 /// Refuses changes to several tables that cannot be one commit: one might succeed, and another conflict.
 pub(super) fn check_tables_commit_together(catalog: &Catalog<'_>) -> Result<()> {
     let session = catalog.with_session(|session| session.transaction.is_some().then(|| session.clone())).flatten();
-    let steps = session.map(|session| CommitSteps::of(&session, catalog)).unwrap_or_default();
+    let steps = session.map(|session| CommitSteps::of(&session)).unwrap_or_default();
     let ([one, other, ..], Some(why)) = (&steps.contested[..], steps.obstacle) else { return Ok(()) };
     let [one, other] = [one, other].map(|step| TableName::of_folder(&step.folder));
     Err(Error::invalid(

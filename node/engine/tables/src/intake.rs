@@ -344,11 +344,3 @@ fn kept_text(record: &[u8]) -> String {
 fn bug(error: ArrowError) -> Error {
     Error::bug(format!("making rows of records: {error}"))
 }
-
-/// The former name of [`IntakeTarget`].
-#[deprecated(note = "use `IntakeTarget`")]
-pub type Target = IntakeTarget;
-
-/// The former name of [`IntakeRows`].
-#[deprecated(note = "use `IntakeRows`")]
-pub type Taken = IntakeRows;

@@ -133,11 +133,3 @@ pub(crate) trait BatchDecoder: Send {
     /// Ends the input and appends the remaining rows to `out`.
     fn finish(&mut self, out: &mut Vec<arrow::array::RecordBatch>) -> Result<(), arrow::error::ArrowError>;
 }
-
-/// The former name of [`RecordFormat`].
-#[deprecated(note = "use `RecordFormat`")]
-pub type Reader = RecordFormat;
-
-/// The former name of [`ScanSlice`].
-#[deprecated(note = "use `ScanSlice`")]
-pub type Slice = ScanSlice;

@@ -147,10 +147,6 @@ fn unreadable(path: &str, error: &std::io::Error) -> Error {
     Error::not_found(format!("cannot read {path}: {error}"), "check the path and its permissions")
 }
 
-/// The former name of [`ZipMember`].
-#[deprecated(note = "use `ZipMember`")]
-pub type Member = ZipMember;
-
 #[cfg(test)]
 mod tests {
     use std::time::UNIX_EPOCH;

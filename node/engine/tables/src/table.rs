@@ -220,15 +220,3 @@ fn format_of(snapshot: &FileSnapshot) -> Format {
         _ => by_name,
     }
 }
-
-/// The former name of [`TypeGuesses`].
-#[deprecated(note = "use `TypeGuesses`")]
-pub type Guesses = TypeGuesses;
-
-/// The former name of [`PathReference`].
-#[deprecated(note = "use `PathReference`")]
-pub type Reference = PathReference;
-
-/// The former name of [`IpcStreamFile`].
-#[deprecated(note = "use `IpcStreamFile`")]
-pub type StreamFile = IpcStreamFile;

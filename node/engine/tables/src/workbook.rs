@@ -50,7 +50,3 @@ pub(crate) fn has_magic(start: &[u8]) -> bool {
 pub(crate) fn is_main_part(name: &str) -> bool {
     [sheet::XLSX_PART, sheet::XLSB_PART, sheet::ODS_PART].contains(&name)
 }
-
-/// The former name of [`SheetRegion`].
-#[deprecated(note = "use `SheetRegion`")]
-pub type Region = SheetRegion;

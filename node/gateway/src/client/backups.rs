@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
-use reqwest::{Body, Method};
+use reqwest::{Body, Method, Url};
 use shoal_runtime::{BackupPage, BackupRecord};
 use shoal_types::{RegisterPlace, RegisterSpan, wire};
 
@@ -24,7 +24,7 @@ impl Client {
         after: Option<&RegisterPlace>,
         with_secrets: bool,
     ) -> Result<BackupPage> {
-        let mut url = self.url(&["backup"]);
+        let mut url = self.backup_url();
         url.query_pairs_mut()
             .append_pair("kind", &format!("{:?}", span.kind))
             .append_pair("prefix", &span.prefix)
@@ -42,7 +42,7 @@ impl Client {
         chunks: BoxStream<'static, shoal_types::Result<Bytes>>,
         is_without_keys: bool,
     ) -> Result<()> {
-        let mut url = self.url(&["backup"]);
+        let mut url = self.backup_url();
         if is_without_keys {
             url.query_pairs_mut().append_pair("without_keys", "true");
         }
@@ -53,5 +53,12 @@ impl Client {
         });
         let request = self.request(Method::POST, url).body(Body::wrap_stream(body));
         self.send_while(request, &|| sent.load(Ordering::Relaxed)).await.map(drop)
+    }
+
+    /// Records hold stored values, so both ends must know the same formats.
+    fn backup_url(&self) -> Url {
+        let mut url = self.url(&["backup"]);
+        url.query_pairs_mut().append_pair("format", &shoal_stored::VERSION.to_string());
+        url
     }
 }

@@ -1,10 +1,12 @@
 //! `/v1/backup`: the records of backups, in the mesh's own encoding.
 
+use std::cmp::Ordering;
+
 use axum::body::Body;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use serde::Deserialize;
-use shoal_types::{RegisterKind, RegisterPlace, RegisterSpan, wire};
+use shoal_types::{Error, RegisterKind, RegisterPlace, RegisterSpan, wire};
 
 use super::objects::with_body;
 use crate::caller::AsCaller;
@@ -22,11 +24,13 @@ pub(crate) struct PageQuery {
     after_version: u64,
     #[serde(default)]
     secrets: bool,
+    #[serde(default)]
+    format: u8,
 }
 
 impl RouteParameters for PageQuery {
     const USAGE: &'static [&'static str] =
-        &["kind=Object|Version|Bucket", "prefix=TEXT", "after=NAME", "after_version=N", "secrets=true"];
+        &["kind=Object|Version|Bucket", "prefix=TEXT", "after=NAME", "after_version=N", "secrets=true", "format=N"];
 }
 
 #[derive(Debug, Deserialize)]
@@ -34,10 +38,12 @@ pub(crate) struct RestoreQuery {
     /// Whether the keys of the backup's mesh are not restored.
     #[serde(default)]
     without_keys: bool,
+    #[serde(default)]
+    format: u8,
 }
 
 impl RouteParameters for RestoreQuery {
-    const USAGE: &'static [&'static str] = &["without_keys=true"];
+    const USAGE: &'static [&'static str] = &["without_keys=true", "format=N"];
 }
 
 /// `GET /v1/backup`: a page of records.
@@ -45,6 +51,7 @@ pub(crate) async fn page(
     QueryString(query): QueryString<PageQuery>,
     AsCaller(peer): AsCaller,
 ) -> Result<Bytes, ErrorReply> {
+    check_format(query.format)?;
     let after = query.after.map(|name| RegisterPlace { name, version: query.after_version });
     let span = RegisterSpan { kind: query.kind, prefix: query.prefix };
     Ok(wire::encode(&peer.backup_page(&span, after.as_ref(), query.secrets).await?)?)
@@ -57,8 +64,21 @@ pub(crate) async fn restore(
     body: Body,
 ) -> Result<StatusCode, ErrorReply> {
     with_body(body, |body| async move {
-        peer.restore_record_with(body, query?.0.without_keys).await?;
+        let QueryString(query) = query?;
+        check_format(query.format)?;
+        peer.restore_record_with(body, query.without_keys).await?;
         Ok(StatusCode::NO_CONTENT)
     })
     .await
+}
+
+/// Refuses a client whose latest version of stored values is not this peer's.
+fn check_format(format: u8) -> Result<(), Error> {
+    let hint = match format.cmp(&shoal_stored::VERSION) {
+        Ordering::Equal => return Ok(()),
+        Ordering::Less => "upgrade the shoal command to that release",
+        Ordering::Greater => "upgrade this peer",
+    };
+    let release = env!("CARGO_PKG_VERSION");
+    Err(Error::invalid(format!("backups and restores need a client of the peer's release, which is {release}"), hint))
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use bytes::Bytes;
 use libp2p::swarm::ConnectionId;
@@ -25,8 +25,8 @@ use crate::{Limits, Secret};
 pub(crate) struct NetState {
     pub(crate) local: PeerId,
     pub(crate) protocol: u16,
-    /// Whether releases before 0.6.0 are refused.
-    pub(crate) refuses_legacy_peers: AtomicBool,
+    /// The first dialed address at which a peer of an earlier release has answered.
+    pub(crate) earlier_release_at: OnceLock<String>,
     pub(crate) limits: Limits,
     pub(crate) counters: Arc<Counters>,
     /// Events for the runtime.
@@ -64,7 +64,7 @@ impl NetState {
         Self {
             local,
             protocol,
-            refuses_legacy_peers: AtomicBool::new(false),
+            earlier_release_at: OnceLock::new(),
             counters: Arc::default(),
             inbound,
             flow_room: Arc::new(Semaphore::new(limits.flows)),
@@ -239,6 +239,9 @@ impl NetState {
     pub(crate) fn dial_failed(&self, target: &Target, role: Role, address: &str, failure: &FailedDial) {
         if let FailedDial::Refused(_) = failure {
             self.counters.refused.fetch_add(1, Relaxed);
+        }
+        if matches!(failure, FailedDial::Refused(RefusalReport::OtherVersion { theirs, ours }) if theirs < ours) {
+            self.earlier_release_at.get_or_init(|| address.to_owned());
         }
         match target {
             // Somebody asked for exactly this address: the answer is never held back.

@@ -180,8 +180,8 @@ impl Transport for Net {
         self.shared.links().refusal_by(peer)
     }
 
-    fn refuse_legacy_peers(&self, refuses: bool) {
-        self.shared.refuses_legacy_peers.store(refuses, Relaxed);
+    fn earlier_release_at(&self) -> Option<String> {
+        self.shared.earlier_release_at.get().cloned()
     }
 
     fn forget(&self, peer: PeerId) {

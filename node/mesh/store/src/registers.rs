@@ -22,6 +22,7 @@ mod key;
 mod log;
 mod overlay;
 mod patch;
+mod row;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -30,13 +31,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use shoal_ports::{Disk, RegisterPut, WritePriority};
-use shoal_types::{Ballot, Error, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan, Result, wire};
+use shoal_types::{Ballot, Error, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan, Result};
 
 use crate::StoreConfig;
 use crate::health::Health;
 use database::{Database, Table};
 use group_commit::GroupCommit;
 use journal::Journal;
+use row::{BallotRow, EntryRow};
 
 /// Registers and notes on a disk.
 pub(crate) struct Registers {
@@ -64,7 +66,7 @@ impl Registers {
         let mut registers =
             Self { commits: GroupCommit::new(journal.clone()), journal, health, horizon: Mutex::new(Ballot::ZERO) };
         if let Some(row) = registers.journal.get(Table::Horizon, HORIZON)? {
-            registers.horizon = Mutex::new(registers.decode("all that are forgotten", &row)?);
+            registers.horizon = Mutex::new(registers.decode::<BallotRow, _>("all that are forgotten", &row)?);
         }
         Ok(registers)
     }
@@ -73,9 +75,9 @@ impl Registers {
         let row = key::encode(key);
         // First the promise: one that is gone when it is looked for has become an entry.
         let promised = self.journal.get(Table::Promises, &row)?;
-        let promised: Option<Ballot> = promised.map(|value| self.decode(key, &value)).transpose()?;
+        let promised: Option<Ballot> = promised.map(|value| self.decode::<BallotRow, _>(key, &value)).transpose()?;
         let entry = self.journal.get(Table::Registers, &row)?;
-        let entry: Option<RegisterEntry> = entry.map(|value| self.decode(key, &value)).transpose()?;
+        let entry: Option<RegisterEntry> = entry.map(|value| self.decode::<EntryRow, _>(key, &value)).transpose()?;
         Ok(match (entry, promised) {
             (Some(entry), Some(promised)) => Some(RegisterEntry { promised: promised.max(entry.promised), ..entry }),
             (None, Some(promised)) => {
@@ -91,10 +93,10 @@ impl Registers {
         for RegisterPut { entry, accepts } in puts {
             let key = key::encode(&entry.key);
             if *accepts {
-                rows.insert((Table::Registers, key.clone()), Some(wire::encode(entry)?));
+                rows.insert((Table::Registers, key.clone()), Some(row::encode(&EntryRow::from(entry.clone()))?));
                 rows.insert((Table::Promises, key), None);
             } else {
-                rows.insert((Table::Promises, key), Some(wire::encode(&entry.promised)?));
+                rows.insert((Table::Promises, key), Some(row::encode(&BallotRow::from(entry.promised))?));
             }
         }
         let bytes = rows.values().flatten().map(|value| value.len() as u64).sum();
@@ -119,7 +121,7 @@ impl Registers {
             rows.insert((Table::Promises, key), None);
         }
         if horizon > *durable {
-            rows.insert((Table::Horizon, HORIZON.to_vec()), Some(wire::encode(&horizon)?));
+            rows.insert((Table::Horizon, HORIZON.to_vec()), Some(row::encode(&BallotRow::from(horizon))?));
         }
         self.commits.commit(rows)?;
         *durable = horizon.max(*durable);
@@ -166,7 +168,7 @@ impl Registers {
     ) -> Result<Vec<RegisterEntry>> {
         let after = after.map(|place| key::place(span.kind, place));
         let rows = self.journal.scan(Table::Registers, &key::prefix(span), after.as_deref(), limit)?;
-        rows.iter().map(|(key, value)| self.decode(key::describe(key), value)).collect()
+        rows.iter().map(|(key, value)| self.decode::<EntryRow, _>(key::describe(key), value)).collect()
     }
 
     pub(crate) fn note_get(&self, name: &str) -> Result<Option<Bytes>> {
@@ -190,8 +192,9 @@ impl Registers {
         self.commits.commit(BTreeMap::from([((Table::Notes, b"probe".to_vec()), None)]))
     }
 
-    fn decode<T: DeserializeOwned>(&self, key: impl Display, value: &[u8]) -> Result<T> {
-        wire::decode(value)
+    fn decode<R: DeserializeOwned + Into<T>, T>(&self, key: impl Display, value: &[u8]) -> Result<T> {
+        row::decode(value)
+            .map(R::into)
             .map_err(|error| self.health.failure(format!("the register of {key} does not decode: {error}")))
     }
 }

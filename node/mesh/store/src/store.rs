@@ -171,14 +171,4 @@ impl Store for LocalStore {
             tracing::info!(%error, "the lengths of the chunks were not saved, so the next start opens each new chunk");
         }
     }
-
-    // Callers of an earlier release use these names.
-
-    fn chunk_keep(&self, chunk: &HashedChunk, copies: ReplicationFactor) -> Result<()> {
-        self.chunk_put_verified(chunk, copies)
-    }
-
-    fn chunk_want(&self, id: ChunkId, copies: ReplicationFactor) -> Result<bool> {
-        self.chunk_raise_replication(id, copies)
-    }
 }

@@ -75,13 +75,3 @@ impl Deref for Metadata {
         &self.node
     }
 }
-
-#[deprecated(note = "use `conditional_write`")]
-pub mod terms {
-    pub use super::conditional_write::{ConditionalWrite as Terms, PutCondition};
-}
-
-#[deprecated(note = "use `streams`")]
-pub mod live {
-    pub use super::streams::{LiveChange, LiveChangeOutcome as Changed, Occupant};
-}

@@ -79,13 +79,3 @@ impl Deref for Objects {
         &self.node
     }
 }
-
-#[deprecated(note = "use `unpublished`")]
-pub mod unnamed {
-    pub use super::unpublished::UnpublishedObject as Unnamed;
-}
-
-#[deprecated(note = "use `streams`")]
-pub mod live {
-    pub use super::streams::UnlistedBlock as Unlisted;
-}

@@ -137,7 +137,7 @@ pub(crate) fn mesh(services: Arc<Services>, others: &[u8]) -> Arc<Services> {
         .collect();
     members.sort_by_key(|member| member.id);
     let mesh = MeshId::from_bytes([1; 16]);
-    services.publish_layout(Some(Arc::new(Layout { mesh, version: 1, members, previous: None, replicas: 2 })));
+    services.publish_layout(Some(Arc::new(Layout::settled(mesh, 1, members, 2))));
     link(&services, others);
     services
 }

@@ -200,17 +200,8 @@ impl NamedActors {
         }
     }
 
-    /// Whether the mesh has a peer that reads only the first format of heads, and knows no holds or pins.
-    fn has_old_hosts(&self) -> bool {
-        self.jobs.capabilities.has_release_before([0, 6])
-    }
-
     fn begin_turn(&self, name: &ObjectName, head: &Head) -> Turn {
-        let mut turn = Turn::new(name, head, self.ports.clock.wall_ms());
-        if self.has_old_hosts() {
-            turn.keep_old_format();
-        }
-        turn
+        Turn::new(name, head, self.ports.clock.wall_ms())
     }
 }
 

@@ -78,9 +78,8 @@ impl Services {
         let mut failure = None;
         for peer in self.delegates(layout) {
             match self.send_admin_request(peer, request.clone()).await {
-                Ok(Some((AdminReply::NotMember, _))) => {}
-                Ok(Some(answer)) => return Ok(answer),
-                Ok(None) => failure = failure.or_else(|| Some(release_too_old(layout, peer))),
+                Ok((AdminReply::NotMember, _)) => {}
+                Ok(answer) => return Ok(answer),
                 Err(error @ (Error::Unreachable { .. } | Error::Timeout { .. })) => failure = Some(error),
                 Err(error) => return Err(error),
             }
@@ -124,15 +123,6 @@ impl Services {
 fn name_in(layout: &Layout, peer: PeerId) -> String {
     let member = layout.groups().flatten().find(|member| member.id == peer);
     member.map_or_else(|| format!("peer {}", peer.short()), |member| member.name.clone())
-}
-
-fn release_too_old(layout: &Layout, peer: PeerId) -> Error {
-    let name = name_in(layout, peer);
-    Error::invalid(
-        format!("{name} runs a release before 0.6.0, and no other live member can run this command for a guest"),
-        "upgrade one member, or run the command on a member. For a Rust program, stop it and start a peer in its \
-         directory: shoal up -d --dir DIR",
-    )
 }
 
 impl RecoveryReport {

@@ -89,7 +89,7 @@ impl Services {
         };
         self.ports.clock.sleep((self.started + UPTIME_MIN).saturating_sub(self.ports.clock.now())).await;
         let ours = self.require_layout()?;
-        let answers = self.survey_peers(&ours).await?;
+        let answers = self.survey_peers().await?;
         let plan = RecoveryPlan::new(self.me, &ours, &answers, named.as_deref())?;
         try_join_all(plan.lost.iter().map(|member| self.require_silence(member))).await?;
         // A survivor that is behind may hold registers from before it rejoined, and drops them now.
@@ -110,22 +110,15 @@ impl Services {
     }
 
     /// The answers of all peers within reach.
-    async fn survey_peers(&self, ours: &Layout) -> Result<BTreeMap<PeerId, Survivor>> {
+    async fn survey_peers(&self) -> Result<BTreeMap<PeerId, Survivor>> {
         let peers: Vec<PeerId> =
             self.members.look(|table| table.live().map(|(peer, _)| peer).chain([self.me]).collect());
         let asked = peers.into_iter().map(|peer| async move { (peer, self.call(peer, Request::RecoverySurvey).await) });
         let mut answers = BTreeMap::new();
         for (peer, answer) in join_all(asked).await {
-            match (answer, ours.groups().flatten().find(|member| member.id == peer)) {
-                (Ok(Response::Survivor(survivor)), _) => _ = answers.insert(peer, *survivor),
-                (Err(Error::BadFrame { .. }), Some(member)) => {
-                    return Err(Error::invalid(
-                        format!("{} runs a version of Shoal that cannot take part in a recovery", member.name),
-                        "restart it with version 0.3.0 or later, and run the command again",
-                    ));
-                }
-                // A member that is silent is given up only if all survivors know it to be dead.
-                _ => {}
+            // A member that is silent is given up only if all survivors know it to be dead.
+            if let Ok(Response::Survivor(survivor)) = answer {
+                answers.insert(peer, *survivor);
             }
         }
         Ok(answers)

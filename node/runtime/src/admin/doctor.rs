@@ -69,7 +69,6 @@ impl Services {
             let header = Call::Echo { padding: " ".repeat(ECHO_KIB << 10) }.encode()?;
             let Flow { writer, mut reader } = self.ports.transport.open(peer, header).await?;
             writer.finish().await?;
-            // An earlier release answers with an error, which proves one direction.
             while reader.next().await?.is_some() {}
             Ok(())
         };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use shoal_cluster::common::background::LoopStatus;
 use shoal_cluster::common::gauge::Gauge;
 use shoal_messages::{AdminReply, AdminRequest, LoopReport, PeerMetrics};
-use shoal_types::{Caller, Error, PeerId, Result};
+use shoal_types::{Caller, PeerId, Result};
 
 use crate::services::Services;
 
@@ -16,12 +16,8 @@ impl Services {
             return self.metrics().await;
         }
         match self.send_admin_request(peer, AdminRequest::Metrics).await? {
-            Some((AdminReply::Metrics { metrics }, _)) => Ok(*metrics),
-            Some(_) => Err(self.unexpected("a request for metrics")),
-            None => Err(Error::invalid(
-                format!("peer {} runs a release before 0.6.0, which reports no metrics to other peers", peer.short()),
-                "upgrade it; shoal health shows its disk and replicas in any release",
-            )),
+            (AdminReply::Metrics { metrics }, _) => Ok(*metrics),
+            _ => Err(self.unexpected("a request for metrics")),
         }
     }
 

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::{Either, select};
-use shoal_cluster::common::release::Release;
 use shoal_cluster::common::rpc::send_error;
 use shoal_messages::{AdminReply, AdminRequest, Call, Reply};
 use shoal_ports::{Flow, FlowReader, FlowWriter};
@@ -30,27 +29,18 @@ pub(super) struct AdminAnswer {
 
 impl Services {
     /// Sends a request, and returns the first frame with the rest of the answer.
-    ///
-    /// Returns `None` if the peer's release does not know the request.
     pub(super) async fn send_admin_request(
         &self,
         peer: PeerId,
         request: AdminRequest,
-    ) -> Result<Option<(AdminReply, AdminAnswer)>> {
-        let info = self.members.look(|table| table.entries.get(&peer)?.info.clone());
-        if info.is_some_and(|info| Release::ADMIN_REQUESTS.is_lacking_at(&info)) {
-            return Ok(None);
-        }
+    ) -> Result<(AdminReply, AdminAnswer)> {
         let open = async {
             let Flow { writer, reader } = self.ports.transport.open(peer, Call::Admin { request }.encode()?).await?;
             writer.finish().await?;
             Ok(AdminAnswer { peer, reader })
         };
         let mut answer = self.timeout("sending an operator's request", self.config.timing.call, open).await?;
-        match self.next_admin_reply(&mut answer).await? {
-            AdminReply::Unknown => Ok(None),
-            reply => Ok(Some((reply, answer))),
-        }
+        Ok((self.next_admin_reply(&mut answer).await?, answer))
     }
 
     pub(super) async fn next_admin_reply(&self, answer: &mut AdminAnswer) -> Result<AdminReply> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use shoal_types::{Error, LinkRoute, PeerId, PeerLink, PeerUsage, ProcessUsage, Request, Response, Result};
+use shoal_types::{LinkRoute, PeerId, PeerLink, PeerUsage, ProcessUsage, Request, Response, Result};
 
 use crate::services::Services;
 
@@ -47,14 +47,9 @@ impl Services {
 
     /// Has a peer, perhaps this one, measure its links.
     pub(crate) async fn links_of(&self, peer: PeerId) -> Result<Vec<PeerLink>> {
-        match self.call(peer, Request::Links).await {
-            Ok(Response::Links(links)) => Ok(links),
-            Ok(_) => Err(self.unexpected("a question for links")),
-            Err(Error::BadFrame { .. }) => {
-                let what = format!("peer {} runs a release that does not report its links", peer.short());
-                Err(Error::invalid(what, "upgrade it"))
-            }
-            Err(error) => Err(error),
+        match self.call(peer, Request::Links).await? {
+            Response::Links(links) => Ok(links),
+            _ => Err(self.unexpected("a question for links")),
         }
     }
 
@@ -65,9 +60,9 @@ impl Services {
         links.truncate(LINKS_MAX);
         let linked = links.iter().filter(|link| link.route != LinkRoute::None).map(|link| link.peer).collect();
         let mut round_trips = BTreeMap::new();
-        // A peer answers this at once from its memory, if only to say that it does not know the question.
+        // A peer answers this at once from its memory.
         for (peer, answer, took) in self.call_timed(linked, Request::RunsPrograms).await {
-            if matches!(answer, Ok(_) | Err(Error::BadFrame { .. })) {
+            if answer.is_ok() {
                 round_trips.insert(peer, took.as_micros() as u64);
             }
         }

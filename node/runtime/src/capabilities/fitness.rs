@@ -21,9 +21,7 @@ impl KnownCapabilities {
     pub(crate) async fn ask_fitness(&self, peer: PeerId, needs: ProgramNeeds) -> Option<Fitness> {
         match self.call(peer, Request::Fitness(Box::new(needs))).await {
             Ok(Response::Fitness(fitness)) => Some(fitness),
-            Ok(_) | Err(Error::BadFrame { .. }) => {
-                Some(Fitness::Unfit(Error::invalid("its release knows no needs of programs", "upgrade it")))
-            }
+            Ok(_) => None,
             Err(error) if error.class() == ErrorClass::Retry => None,
             Err(error) => Some(Fitness::Unfit(error)),
         }

@@ -13,7 +13,7 @@ use super::KnownCapabilities;
 const ASKED_AT_ONCE: usize = 64;
 
 impl KnownCapabilities {
-    /// Asks the live peers that run programs. It omits those that do not answer, and releases before 0.6.0.
+    /// Asks the live peers that run programs. It omits those that do not answer.
     pub(crate) async fn program_platforms(&self) -> BTreeMap<PeerId, HostPlatform> {
         let peers = self.program_peers().await;
         let answers = stream::iter(peers).map(|peer| self.ask_platform(peer)).buffer_unordered(ASKED_AT_ONCE);

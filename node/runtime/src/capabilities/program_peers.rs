@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use shoal_cluster::common::lock;
-use shoal_types::{Error, ErrorClass, JobId, PeerId, Request, Response, Result};
+use shoal_types::{ErrorClass, JobId, PeerId, Request, Response, Result};
 
 use super::KnownCapabilities;
 
@@ -51,10 +51,8 @@ impl KnownCapabilities {
         }
         let runs = match self.call(peer, Request::RunsPrograms).await {
             Ok(Response::Runs(runs)) => runs,
-            // A peer of an older build does not understand the question.
-            Ok(_) | Err(Error::BadFrame { .. }) => false,
             Err(error) if error.class() == ErrorClass::Retry => return Err(error),
-            Err(_) => false,
+            Ok(_) | Err(_) => false,
         };
         lock(&self.program_peers.0).insert(peer, (incarnation, runs));
         Ok(runs)

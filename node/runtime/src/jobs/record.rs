@@ -17,16 +17,16 @@ mod writer;
 
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
-use shoal_messages::BuildRule;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::objects::unpublished::UnpublishedObject;
+use shoal_stored::{Kind, Stored};
 use shoal_types::{
     Caller, Error, Etag, JobDetails, JobGraph, JobId, JobOptions, JobPlan, JobState, JobSummary, JobTerms, JobWait,
-    JobWork, Key, KeyLabel, Manifest, ObjectName, PeerId, ProgramReport, Result, wire,
+    JobWork, Key, KeyLabel, Manifest, ObjectName, PeerId, ProgramReport, Result,
 };
 
 pub(crate) use self::writer::{RecordWriteOutcome, RecordWriter};
@@ -48,24 +48,12 @@ pub(super) const UNTIL: &str = "-until-";
 /// It comes before that if the record leaves a tombstone.
 const REMEMBERED: &str = "-remembered";
 
-/// It comes before that if the job was stopped because its client had left.
-const ABANDONED: &str = "-abandoned";
-
-/// It comes there too if a write was cancelled while it may have been committing.
-const CANCELLED: &str = "-cancelled";
-
-/// The first byte of a record with terms. No frame begins so, so a peer that knows no terms cannot read it.
-const WITH_TERMS: u8 = 0;
-
-/// Precedes the record of an unfinished job that has a build rule. Release 0.5.0 would take such a job over and find no
-/// peer for it, but it skips a record that it cannot read.
-const WITH_BUILD_RULE: &[u8] = &[WITH_TERMS, 0];
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct JobRecord {
     pub(crate) job: JobId,
     pub(crate) options: JobOptions,
     /// Tells a repeated request from another one with the same id.
+    #[serde(with = "serde_bytes")]
     pub(crate) digest: [u8; 32],
     pub(crate) submitted_ms: u64,
     /// Whether it is a write or detached. Then it is recorded before it begins, and its answer is stored.
@@ -76,24 +64,23 @@ pub(crate) struct JobRecord {
     /// The number of coordinators before this one.
     pub(crate) epoch: u32,
     pub(crate) progress: JobProgress,
-    /// With the rights that it had then. A key is stored behind the rest: see [`JobRecord::encode`].
-    #[serde(skip, default = "owner")]
+    /// The release that has encoded the work. Other releases can read only SQL.
+    pub(crate) release: String,
+    /// With the rights that it had then.
     pub(crate) caller: Caller,
-    /// The first job of the request, if this one repeats a write whose outcome was unknown. It too is stored behind.
-    #[serde(skip)]
+    /// The first job of the request, if this one repeats a write whose outcome was unknown.
     pub(crate) repeats: Option<FirstRun>,
-    /// Stored before the rest, until the job has ended.
-    #[serde(skip)]
     pub(crate) terms: Arc<JobTerms>,
-    /// Whether it is an ended write whose request may be repeated after the record's expiry. The ETag tells it.
-    #[serde(skip)]
+    /// Whether it is an ended write whose request may be repeated after the record's expiry. Listings see it in the ETag.
     pub(crate) is_remembered: bool,
-    /// Whether it was stopped because its client had left. The ETag of an ended job's record tells it.
-    #[serde(skip)]
+    /// Whether it was stopped because its client had left.
     pub(crate) is_abandoned: bool,
-    /// Whether a cancellation has left its outcome unknown. The ETag tells that too.
-    #[serde(skip)]
+    /// Whether a cancellation has left its outcome unknown.
     pub(crate) is_cancelled: bool,
+}
+
+impl Stored for JobRecord {
+    const KIND: Kind = Kind::JobRecord;
 }
 
 /// The first job of a request. A write's transaction has its id from it.
@@ -101,10 +88,6 @@ pub(crate) struct JobRecord {
 pub(crate) struct FirstRun {
     pub(crate) job: JobId,
     pub(crate) submitted_ms: u64,
-}
-
-fn owner() -> Caller {
-    Caller::Owner
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -142,50 +125,6 @@ pub(crate) struct JobEnding {
 }
 
 impl JobRecord {
-    fn encode(&self) -> Result<Bytes> {
-        let rest = self.encode_with_terms()?;
-        let has_rule = self.work().is_some_and(|work| BuildRule::of_work(work) != BuildRule::Any);
-        Ok(if has_rule { [WITH_BUILD_RULE, &rest].concat().into() } else { rest })
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Self> {
-        Self::decode_with_terms(bytes.strip_prefix(WITH_BUILD_RULE).unwrap_or(bytes))
-    }
-
-    fn encode_with_terms(&self) -> Result<Bytes> {
-        let rest = self.encode_without_terms()?;
-        if self.terms.is_empty() || self.ending().is_some() {
-            return Ok(rest);
-        }
-        Ok([&[WITH_TERMS][..], &wire::encode(&self.terms)?, &rest].concat().into())
-    }
-
-    fn decode_with_terms(bytes: &[u8]) -> Result<Self> {
-        let [WITH_TERMS, bytes @ ..] = bytes else { return Self::decode_without_terms(bytes) };
-        let (terms, rest) = wire::decode_prefix(bytes)?;
-        Ok(Self { terms, ..Self::decode_without_terms(rest)? })
-    }
-
-    /// A peer of a release without keys cannot read the record of a key's job, and so does not take it over.
-    /// The same holds for a job that repeats another.
-    fn encode_without_terms(&self) -> Result<Bytes> {
-        match (self.repeats, self.caller.key()) {
-            (None, None) => wire::encode(self),
-            (None, Some(key)) => wire::encode(&(self, key)),
-            (Some(first), key) => wire::encode(&(self, first, key)),
-        }
-    }
-
-    fn decode_without_terms(bytes: &[u8]) -> Result<Self> {
-        let with_key = |(record, key): (Self, Key)| Self { caller: Caller::Key(Arc::new(key)), ..record };
-        let repeating = |(record, first, key): (Self, FirstRun, Option<Key>)| {
-            let caller = key.map_or(Caller::Owner, |key| Caller::Key(Arc::new(key)));
-            Self { repeats: Some(first), caller, ..record }
-        };
-        let decoded = wire::decode(bytes).or_else(|_| wire::decode(bytes).map(with_key));
-        decoded.or_else(|_| wire::decode(bytes).map(repeating))
-    }
-
     pub(crate) fn first_run(&self) -> FirstRun {
         self.repeats.unwrap_or(FirstRun { job: self.job, submitted_ms: self.submitted_ms })
     }
@@ -309,10 +248,10 @@ impl Jobs {
     }
 
     pub(super) async fn decode_record(&self, manifest: &Manifest) -> Result<JobRecord> {
-        let record = JobRecord::decode(&self.objects.read(manifest, None).try_collect::<BytesMut>().await?)?;
-        let is_abandoned = manifest.etag.0.contains(ABANDONED);
-        let is_cancelled = manifest.etag.0.contains(CANCELLED);
-        Ok(JobRecord { is_remembered: is_listed_as_remembered(manifest), is_abandoned, is_cancelled, ..record })
+        shoal_stored::decode_job_record(
+            &self.objects.read(manifest, None).try_collect::<BytesMut>().await?,
+            &manifest.etag,
+        )
     }
 
     /// Puts a record that no coordinator writes any more. Returns false if the condition does not hold.
@@ -332,69 +271,11 @@ impl Jobs {
 
     /// Stores the bytes of a record, with its ETag and without a name.
     async fn store_record(&self, name: &ObjectName, record: &JobRecord) -> Result<UnpublishedObject> {
-        let mut stored = self.objects.store_unnamed_record(name, record.encode()?).await?;
+        let mut stored = self.objects.store_unnamed_record(name, shoal_stored::encode(record)?).await?;
         if let Some(until_ms) = record.kept_until_ms() {
             let mark = if record.is_remembered { REMEMBERED } else { "" };
-            let cause = match (record.is_abandoned, record.is_cancelled) {
-                (true, _) => ABANDONED,
-                (false, true) => CANCELLED,
-                (false, false) => "",
-            };
-            stored.content.etag = Etag(format!("{}{mark}{cause}{UNTIL}{until_ms}", stored.content.etag));
+            stored.content.etag = Etag(format!("{}{mark}{UNTIL}{until_ms}", stored.content.etag));
         }
         Ok(stored)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use shoal_messages::Capability;
-    use shoal_types::{Query, QuerySource};
-
-    use super::*;
-
-    fn record_of(work: JobWork) -> JobRecord {
-        let work = Arc::new(work);
-        JobRecord {
-            job: JobId::from_bytes([1; 10]),
-            options: JobOptions::default(),
-            digest: [0; 32],
-            submitted_ms: 0,
-            is_durable: true,
-            answer_encoding: AnswerEncoding::Compressed,
-            coordinator: PeerId::from_bytes([2; 32]),
-            epoch: 0,
-            progress: JobProgress::Planning { work, tries: 0, began_ms: 0 },
-            caller: Caller::Owner,
-            repeats: None,
-            terms: Arc::default(),
-            is_remembered: false,
-            is_abandoned: false,
-            is_cancelled: false,
-        }
-    }
-
-    #[test]
-    fn a_peer_without_build_rules_reads_only_the_records_of_jobs_that_have_none() {
-        for rule in [BuildRule::Any, BuildRule::Only(["a".into()].into())] {
-            let source = QuerySource { front_end: rule.front_end(&Capability::task("a", 1)), bytes: Bytes::new() };
-            let mut record = record_of(JobWork::Source { source, query: Query::new("a") });
-            for verifies in [false, true] {
-                Arc::make_mut(&mut record.terms).verifies = verifies;
-                let bytes = record.encode().unwrap();
-                assert_eq!(JobRecord::decode(&bytes).unwrap().encode().unwrap(), bytes);
-                assert_eq!(JobRecord::decode_with_terms(&bytes).is_ok(), rule == BuildRule::Any);
-            }
-        }
-    }
-
-    #[test]
-    fn a_successor_reads_the_terms_and_a_peer_without_terms_cannot_read_the_record() {
-        let mut record = record_of(JobWork::Query(Query::new("SELECT 1")));
-        assert_eq!(record.encode(), wire::encode(&record));
-        Arc::make_mut(&mut record.terms).verifies = true;
-        let bytes = record.encode().unwrap();
-        assert_eq!(JobRecord::decode(&bytes).unwrap().terms, record.terms);
-        assert!(JobRecord::decode_without_terms(&bytes).is_err());
     }
 }

@@ -199,6 +199,7 @@ impl Jobs {
             coordinator: self.me,
             epoch: 0,
             progress: JobProgress::Running { work, plan: Arc::new(plan), number: 0, version: String::new() },
+            release: self.release().to_owned(),
             caller: whole.caller.clone(),
             terms: whole.terms.clone(),
             repeats: None,
@@ -265,6 +266,10 @@ impl Jobs {
         }
     }
 
+    pub(crate) fn release(&self) -> &str {
+        shoal_messages::release_of(&self.config.info.version)
+    }
+
     fn new_record(
         &self,
         admission: Admission,
@@ -286,6 +291,7 @@ impl Jobs {
             coordinator: self.me,
             epoch: 0,
             progress: JobProgress::Planning { work: Arc::new(work), tries: 0, began_ms: submitted_ms },
+            release: self.release().to_owned(),
             caller,
             repeats: None,
             terms,

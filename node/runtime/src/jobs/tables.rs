@@ -233,10 +233,6 @@ impl Planning for Tables {
         self.planned.terms.clone()
     }
 
-    fn has_other_releases(&self) -> bool {
-        self.jobs.capabilities.has_other_releases()
-    }
-
     fn is_repeated(&self) -> bool {
         self.planned.is_repeated
     }

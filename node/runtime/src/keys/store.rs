@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
-use shoal_types::{Error, Etag, Key, KeyId, KeyName, KeyToken, ObjectName, Result, Rights, SecretText, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Error, Etag, Key, KeyId, KeyName, KeyToken, ObjectName, Result, Rights, SecretText};
 
 use super::{AGE_MAX, Keys};
 
@@ -32,6 +33,16 @@ pub(super) struct KeyTable {
 pub(super) struct StoredKey {
     pub(super) key: Arc<Key>,
     pub(super) token: KeyToken,
+}
+
+/// The content of the record of keys.
+#[derive(Serialize, Deserialize)]
+struct StoredKeys {
+    keys: BTreeMap<KeyId, StoredKey>,
+}
+
+impl Stored for StoredKeys {
+    const KIND: Kind = Kind::Keys;
 }
 
 impl Keys {
@@ -106,7 +117,7 @@ impl Keys {
             return Ok(known);
         }
         let bytes: BytesMut = self.objects.read(&manifest, None).try_collect().await?;
-        Ok(Arc::new(KeyTable { etag: Some(manifest.etag), keys: wire::decode(&bytes)? }))
+        Ok(Arc::new(KeyTable { etag: Some(manifest.etag), keys: shoal_stored::decode::<StoredKeys>(&bytes)?.keys }))
     }
 
     /// Applies a change, which must be idempotent.
@@ -117,7 +128,11 @@ impl Keys {
             let mut keys = table.keys.clone();
             change(&mut keys)?;
             let unchanged = table.etag.clone().map_or(PutCondition::IfAbsent, PutCondition::IfMatch);
-            match self.objects.put_record(ObjectName::system(OBJECT)?, wire::encode(&keys)?, unchanged).await {
+            match self
+                .objects
+                .put_record(ObjectName::system(OBJECT)?, shoal_stored::encode(&StoredKeys { keys })?, unchanged)
+                .await
+            {
                 Err(Error::Conflict { .. }) => {}
                 stored => return stored,
             }

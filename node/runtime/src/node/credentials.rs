@@ -6,10 +6,12 @@ use std::time::Duration;
 use bytes::BytesMut;
 use futures::TryStreamExt;
 use futures::future::{BoxFuture, FutureExt};
+use serde::{Deserialize, Serialize};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_ports::CredentialSource;
-use shoal_types::{Credential, Error, ErrorClass, ObjectName, Result, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Credential, Error, ErrorClass, ObjectName, Result};
 use tokio::sync::Mutex;
 
 use crate::services::Services;
@@ -25,6 +27,16 @@ const CREDENTIALS_MAX: usize = 200;
 /// The attempts at a change while others make theirs.
 const CHANGE_TRIES: usize = 20;
 
+/// The content of the record of credentials.
+#[derive(Serialize, Deserialize)]
+struct StoredCredentials {
+    credentials: Vec<Credential>,
+}
+
+impl Stored for StoredCredentials {
+    const KIND: Kind = Kind::Credentials;
+}
+
 impl Services {
     /// The credentials in the order in which they were added, and the condition that they are unchanged.
     pub(crate) async fn read_credentials(&self) -> Result<(Vec<Credential>, PutCondition)> {
@@ -32,7 +44,10 @@ impl Services {
             return Ok((Vec::new(), PutCondition::IfAbsent));
         };
         let bytes: BytesMut = self.objects.read(&manifest, None).try_collect().await?;
-        Ok((wire::decode(&bytes)?, PutCondition::IfMatch(manifest.etag.clone())))
+        Ok((
+            shoal_stored::decode::<StoredCredentials>(&bytes)?.credentials,
+            PutCondition::IfMatch(manifest.etag.clone()),
+        ))
     }
 
     pub(crate) async fn add_credential(&self, credential: Credential, replaces: bool) -> Result<()> {
@@ -71,7 +86,15 @@ impl Services {
         for _ in 0..CHANGE_TRIES {
             let (mut all, unchanged) = self.read_credentials().await?;
             change(&mut all)?;
-            match self.objects.put_record(ObjectName::system(KEY)?, wire::encode(&all)?, unchanged).await {
+            match self
+                .objects
+                .put_record(
+                    ObjectName::system(KEY)?,
+                    shoal_stored::encode(&StoredCredentials { credentials: all })?,
+                    unchanged,
+                )
+                .await
+            {
                 Ok(()) => {
                     self.ports.clock.sleep(AGE_MAX).await;
                     return Ok(());

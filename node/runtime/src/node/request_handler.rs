@@ -76,7 +76,6 @@ impl Services {
                 Ok(Response::Empty(!insists && self.layouts.holds_nothing().await?))
             }
             Request::JobList => Ok(Response::Jobs(self.jobs.summaries().await)),
-            Request::JobShow { job } => Ok(Response::Job(self.jobs.details(job).await.map(|it| it.summary))),
             Request::IsJobRunning { job } => Ok(Response::Runs(self.jobs.standing(job) == JobStanding::Runs)),
             Request::JobForget { job } => {
                 self.jobs.disown(job);

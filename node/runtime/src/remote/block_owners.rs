@@ -97,7 +97,7 @@ fn weighted_by_slots(peers: &BTreeMap<PeerId, Executor>) -> ClusterMap {
         since: 0,
     };
     let (mesh, members) = (MeshId::from_bytes([0; 16]), peers.iter().map(member).collect());
-    ClusterMap::new(Arc::new(Layout { mesh, version: 0, members, previous: None, replicas: 1 }))
+    ClusterMap::new(Arc::new(Layout::settled(mesh, 0, members, 1)))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use shoal_cluster::common::lock;
-use shoal_types::{Error, Faces, PeerId, Request, Response};
+use shoal_types::{Faces, PeerId, Request, Response};
 
 use crate::services::Services;
 
@@ -52,8 +52,6 @@ impl Services {
         }
         let faces = match self.call(member.0, Request::Faces).await {
             Ok(Response::Faces(Some(faces))) => faces,
-            // A peer of an older build does not understand the question.
-            Err(Error::BadFrame { .. }) => Faces::new(),
             Ok(_) | Err(_) => return,
         };
         lock(&self.faces.others).insert(member, (faces, now));

@@ -31,7 +31,6 @@ impl Streams {
     ) -> ServiceFuture<'a, Result<bool>> {
         Box::pin(async move {
             audit::check_write(caller, &format!("create a {}", definition.kind), name.as_str())?;
-            self.require_one_version()?;
             if wire::encode(&definition)?.len() > DEFINITION_BYTES_MAX {
                 let what = format!("the definition of '{name}' has more than {} KiB", DEFINITION_BYTES_MAX >> 10);
                 return Err(Error::invalid(what, "write a shorter statement, with fewer columns"));
@@ -193,19 +192,6 @@ impl Streams {
         }
         origins.iter().try_for_each(|origin| caller.check_read(origin))?;
         Ok(origins.into_iter().collect())
-    }
-
-    /// An earlier release cannot read the value. It collects no chunk then, but cannot list the name either.
-    pub(super) fn require_one_version(&self) -> Result<()> {
-        let other = self.members.look(|table| {
-            let mut infos = table.live().filter_map(|(_, entry)| entry.info.clone());
-            infos.find(|info| !self.jobs.capabilities.is_own_release(&info.version))
-        });
-        let Some(other) = other else { return Ok(()) };
-        Err(Error::invalid(
-            format!("peer {} runs another version, which may not know sources, views and sinks", other.name),
-            "update all peers first; shoal status shows their versions",
-        ))
     }
 }
 

@@ -231,8 +231,9 @@ impl Duties {
     fn compact(&mut self, streams: &Arc<Streams>, name: &ObjectName, live: &Arc<Live>) {
         self.compaction.take_if(|(_, done)| done.now_or_never().is_some());
         let segments = shoal_stream::next_join(live).or_else(|| shoal_stream::next_cleaning(live, u64::MAX));
-        let is_due =
-            segments.is_some() || shoal_stream::next_merge(live).is_some() || streams.next_archiving(live).is_some();
+        let is_due = segments.is_some()
+            || shoal_stream::next_merge(live).is_some()
+            || shoal_stream::next_archiving(live).is_some();
         if self.compaction.is_some() || !is_due {
             return;
         }

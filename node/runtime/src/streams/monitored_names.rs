@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use shoal_cluster::common::lock;
-use shoal_cluster::common::release::Release;
 use shoal_types::{ObjectName, Result};
 
 use crate::streams::Streams;
@@ -41,7 +40,7 @@ impl Streams {
             (known.hints, known.listed.clone())
         };
         let now = self.ports.clock.now();
-        if let Some((_, names)) = listed.filter(|(at, _)| now < *at + AGE_MAX && self.do_all_peers_announce()) {
+        if let Some((_, names)) = listed.filter(|(at, _)| now < *at + AGE_MAX) {
             return Ok(names.to_vec());
         }
         let names = self.marked().await?;
@@ -50,12 +49,5 @@ impl Streams {
             known.listed = Some((now, names.as_slice().into()));
         }
         Ok(names)
-    }
-
-    fn do_all_peers_announce(&self) -> bool {
-        self.members.look(|table| {
-            let mut infos = table.live().filter_map(|(_, entry)| entry.info.as_deref());
-            !infos.any(|info| Release::ANNOUNCED_STREAMS.is_lacking_at(info))
-        })
     }
 }

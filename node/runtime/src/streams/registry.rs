@@ -23,7 +23,7 @@ use shoal_placement::roles;
 use shoal_ports::TaskHandle;
 use shoal_types::{
     BucketName, Caller, Error, Format, Live, NameValue, ObjectName, PeerId, PeerInfo, RegisterKey, RegisterKind,
-    RegisterSpan, Result, wire,
+    RegisterSpan, Result,
 };
 
 use crate::streams::Streams;
@@ -192,15 +192,6 @@ impl Streams {
         peers
     }
 
-    /// The living keepers of a name that run an earlier release.
-    pub(super) fn older_keepers(&self, name: &ObjectName) -> Vec<PeerId> {
-        let numbers = |version: &str| {
-            version.split(['.', '-', '+']).take(3).map_while(|it| it.parse().ok()).collect::<Vec<u32>>()
-        };
-        let ours = numbers(&self.config.info.version);
-        self.live_acceptors(name).iter().filter(|info| numbers(&info.version) < ours).map(|info| info.id).collect()
-    }
-
     /// The living acceptors of a name's marker, in their rank.
     fn live_acceptors(&self, name: &ObjectName) -> Vec<Arc<PeerInfo>> {
         let (Some(layout), Ok(marker)) = (self.layout(), marker_of(name)) else { return Vec::new() };
@@ -250,7 +241,7 @@ impl Streams {
                 let entries = store.register_scan(&span, after.as_ref(), PAGE)?;
                 after = entries.last().filter(|_| entries.len() == PAGE).and_then(|entry| entry.key.place());
                 for entry in entries {
-                    let value = entry.value.and_then(|value| wire::decode::<NameValue>(&value).ok());
+                    let value = entry.value.and_then(|value| shoal_stored::decode::<NameValue>(&value).ok());
                     if let (RegisterKey::Object(marker), true) =
                         (entry.key, value.is_some_and(|it| it.manifest().is_some()))
                     {

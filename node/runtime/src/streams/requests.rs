@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
-use shoal_stream::{Archiving, MadeRequest, REMEMBERED_MS, REQUESTS_MAX, RequestDigest};
+use shoal_stream::{MadeRequest, REMEMBERED_MS, RequestDigest};
 use shoal_types::{AppendReceipt, Block, Error, Format, Live, ObjectName, RequestId, Result};
 
 use crate::streams::Streams;
@@ -95,20 +95,9 @@ impl Streams {
         Ok(found)
     }
 
-    pub(super) fn next_archiving<'a>(&self, source: &'a Live) -> Option<Archiving<'a>> {
-        let due = shoal_stream::next_archiving(source, 0)?;
-        let is_one_version = self.members.look(|table| {
-            table
-                .live()
-                .filter_map(|(_, entry)| entry.info.as_ref())
-                .all(|info| self.jobs.capabilities.is_own_release(&info.version))
-        });
-        if is_one_version { Some(due) } else { shoal_stream::next_archiving(source, REQUESTS_MAX) }
-    }
-
     /// Archives the requests that are due, and returns the new value.
     pub(super) async fn archive_requests(&self, name: &ObjectName, source: &Live) -> Result<Option<Arc<Live>>> {
-        let Some(archiving) = self.next_archiving(source) else { return Ok(None) };
+        let Some(archiving) = shoal_stream::next_archiving(source) else { return Ok(None) };
         let loads: Vec<_> = archiving.joined.iter().map(|block| self.load_requests(block)).collect();
         let joined: Vec<Bytes> = try_join_all(loads).await?.into_iter().flatten().collect();
         let (rows, bytes) = archiving.encode(&joined);

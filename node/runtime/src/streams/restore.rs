@@ -43,7 +43,6 @@ impl RestoredStream {
 impl Streams {
     /// Writes the record of a live name, and has its keepers start.
     pub(crate) async fn restore(self: &Arc<Self>, name: &ObjectName, received: ReceivedRecord) -> Result<()> {
-        self.require_one_version()?;
         self.mark(name).await?;
         self.objects.restore_record(received).await?;
         self.announce_to_all(name);

@@ -57,11 +57,9 @@ fn remedy_for_critical_zones(report: &PlacementReport) -> String {
         return "the other zones are too small: add a member to the smallest one, or move one there with: shoal zone"
             .into();
     }
-    match (report.rule, report.legacy_peers.first()) {
-        (PlacementRule::Legacy, None) => "spread names evenly, without downtime: shoal placement balanced".into(),
-        (PlacementRule::Legacy, Some(_)) => "upgrade all peers, then run: shoal placement balanced".into(),
-        (_, Some(peer)) => format!("balanced placement takes effect once all members are upgraded; {peer} is not"),
-        (_, None) => "balanced placement is taking effect; for its progress, see: shoal status".into(),
+    match report.rule {
+        PlacementRule::Legacy => "spread names evenly, without downtime: shoal placement balanced".into(),
+        PlacementRule::Balanced => "balanced placement is taking effect; for its progress, see: shoal status".into(),
     }
 }
 

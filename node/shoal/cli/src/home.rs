@@ -232,34 +232,6 @@ impl Home {
         write_private(&self.options_file(), options)
     }
 
-    /// Reads the replication factor from the legacy file `replicas`. Up to wire version 6, the
-    /// layout did not hold it.
-    pub fn legacy_replicas(&self) -> Result<Option<u32>, Failure> {
-        let path = self.replicas_file();
-        let Some(bytes) = read_bounded(&path)? else { return Ok(None) };
-        let kept = String::from_utf8(bytes).ok().and_then(|text| text.trim().parse().ok());
-        let kept = kept.filter(|kept| (1..=Layout::REPLICAS_MAX).contains(kept));
-        kept.map(Some).ok_or_else(|| {
-            Failure::request(
-                format!("{} does not hold a number", path.display()),
-                "write into it what the other peers of the mesh have: as many copies of each chunk as --replicas says",
-            )
-        })
-    }
-
-    /// Removes the legacy file once the layout holds the replication factor.
-    pub fn remove_legacy_replicas(&self) -> Result<(), Failure> {
-        let path = self.replicas_file();
-        match fs::remove_file(&path) {
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(Failure::file("remove", &path, &error)),
-            Ok(()) | Err(_) => Ok(()),
-        }
-    }
-
-    fn replicas_file(&self) -> PathBuf {
-        self.dir.join("replicas")
-    }
-
     /// Writes `peer.json`, so that commands can find the running peer.
     pub fn write_peer_file(&self, peer: &PeerFile) -> Result<(), Failure> {
         let text = serde_json::to_vec_pretty(peer)
@@ -332,22 +304,6 @@ mod tests {
         assert_eq!(mode(&home.secret_file()), 0o600);
         assert_eq!(mode(&home.dir().join("identity")), 0o600);
         assert_eq!(mode(home.dir()), 0o700);
-    }
-
-    #[test]
-    fn the_number_of_copies_that_a_build_before_kept_is_read_and_a_torn_one_is_told() {
-        let (_dir, home) = home();
-        assert_eq!(home.legacy_replicas().unwrap(), None);
-        fs::write(home.replicas_file(), "1\n").unwrap();
-        assert_eq!(home.legacy_replicas().unwrap(), Some(1));
-        for torn in ["", "x", "0", "8"] {
-            fs::write(home.replicas_file(), torn).unwrap();
-            let Err(Failure::Message { message, .. }) = home.legacy_replicas() else { panic!("it is taken") };
-            assert!(message.contains("does not hold a number"), "{message}");
-        }
-        home.remove_legacy_replicas().unwrap();
-        home.remove_legacy_replicas().unwrap();
-        assert_eq!(home.legacy_replicas().unwrap(), None);
     }
 
     #[test]

@@ -285,9 +285,3 @@ impl From<SubmissionError> for Failure {
         }
     }
 }
-
-#[deprecated(note = "use `SubmissionUpdate`")]
-pub type Arrival = SubmissionUpdate;
-
-#[deprecated(note = "use `SubmissionError`")]
-pub type Trouble = SubmissionError;

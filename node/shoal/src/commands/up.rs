@@ -103,8 +103,7 @@ impl UpArgs {
         }
         let disk = open_disk(home.dir(), DiskOptions { synced: !self.unsynced, direct: self.direct_io })?;
         let mut own = PeerStore::open(home.dir(), disk, memory)?;
-        ready_layout(&*own.store, own.peer, home.legacy_replicas()?.unwrap_or(Layout::REPLICAS), self.replicas)?;
-        home.remove_legacy_replicas()?;
+        ready_layout(&*own.store, own.peer, self.replicas)?;
         let reserved = (!self.no_listen).then(|| listening_addresses(self.listen));
         let listen = reserved.as_ref().map(|reserved| reserved.value.clone()).unwrap_or_default();
         let mut is_newcomer = false;
@@ -151,7 +150,8 @@ impl UpArgs {
             },
             role: RoleChange { zone: self.zone.clone(), weight: self.weight, leaves: None },
             join,
-            form: self.new,
+            // No other peer knows a secret that was just drawn.
+            form: self.new || is_drawn,
         };
         if self.guest {
             parts.info = parts.info.into_guest();

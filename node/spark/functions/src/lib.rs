@@ -50,33 +50,3 @@ pub use registry::{
 };
 pub use rows::{cast_by_name, copies};
 pub use value::{ExprContext, TypedExpr, error, refusal};
-
-#[deprecated(note = "use `KernelArguments`")]
-pub type Arguments<'a> = KernelArguments<'a>;
-
-#[deprecated(note = "use `FunctionCall`")]
-pub type Call<'a> = FunctionCall<'a>;
-
-#[deprecated(note = "use `ExprContext`")]
-pub type Context<'a> = ExprContext<'a>;
-
-#[deprecated(note = "use `SparkFunction`")]
-pub type Function = SparkFunction;
-
-#[deprecated(note = "use `FunctionKind`")]
-pub type Kind = FunctionKind;
-
-#[deprecated(note = "use `LambdaArguments`")]
-pub use self::LambdaArguments as Lambdas;
-
-#[deprecated(note = "use `CallModifiers`")]
-pub type Modifiers = CallModifiers;
-
-#[deprecated(note = "use `DatetimePattern`")]
-pub type Pattern = DatetimePattern;
-
-#[deprecated(note = "use `TypedExpr`")]
-pub type Value = TypedExpr;
-
-#[deprecated(note = "use `SparkTimeZone`")]
-pub type Zone = SparkTimeZone;

@@ -51,9 +51,3 @@ pub use row_change::{ChangeClause, ChangePart, ChangeTarget, ClauseEffect, Claus
 pub use stored_definition::{ExternalTable, StoredDefinition, ViewSettings};
 pub use stream::{EVENT_TIME_KEY, StreamStep};
 pub use table_command::{PartitionSpec, PermanentView, TableAddress, TableCommand, TableReport, table_option};
-
-#[deprecated(note = "use `FormatOptions`")]
-pub type Options = FormatOptions;
-
-#[deprecated(note = "use `PinnedValues`")]
-pub type Pin = PinnedValues;

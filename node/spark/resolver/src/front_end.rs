@@ -6,8 +6,8 @@ use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::async_method;
 use shoal_arrow::error::{external, planning_error};
 use shoal_engine::{
-    DatabaseWrite, Evaluator, FrontEnd, FrontEndFunctions, KeptId, ParsedQuery, QueryPart, TableOptions, TableRequest,
-    TargetDefinition, WriteRequest, split_deep_projections,
+    DatabaseWrite, FrontEnd, FrontEndFunctions, KeptId, ParsedQuery, QueryEvaluator, QueryPart, TableOptions,
+    TableRequest, TargetDefinition, WriteRequest, split_deep_projections,
 };
 use shoal_functions::volatile;
 use shoal_optimizer::analyze_without_dialect;
@@ -108,7 +108,7 @@ impl ParsedQuery for SparkQuery {
     async_method! {
         fn settle<'a>(
             self: &SparkQuery,
-            evaluator: &'a dyn Evaluator,
+            evaluator: &'a dyn QueryEvaluator,
         ) -> Result<Option<QuerySource>> = SparkQuery::settle_with
     }
 
@@ -121,7 +121,7 @@ impl ParsedQuery for SparkQuery {
 }
 
 impl SparkQuery {
-    async fn settle_with(&self, evaluator: &dyn Evaluator) -> Result<Option<QuerySource>> {
+    async fn settle_with(&self, evaluator: &dyn QueryEvaluator) -> Result<Option<QuerySource>> {
         settle(&self.query, evaluator).await.map_err(planning_error)?.map(|settled| settled.to_source()).transpose()
     }
 

@@ -114,9 +114,3 @@ pub fn parse_name(text: &str) -> Result<Vec<String>> {
         rest = after.strip_prefix('.').ok_or_else(invalid)?;
     }
 }
-
-#[deprecated(note = "use `SqlBindings`")]
-pub type Bindings = SqlBindings;
-
-#[deprecated(note = "use `VariableLookup`")]
-pub type Variables<'a> = VariableLookup<'a>;

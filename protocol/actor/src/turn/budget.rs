@@ -26,13 +26,12 @@ pub struct Budget {
     letters: usize,
     jobs: usize,
     outgoing_bytes: usize,
-    may_extend: bool,
     now_ms: u64,
 }
 
 impl Turn {
     pub fn budget(&self) -> Budget {
-        let jobs = &self.next.extension.jobs;
+        let jobs = &self.next.jobs;
         let letter_bytes: usize = self.next.outbox.iter().map(|queued| queued.letter.bytes()).sum();
         let job_bytes: usize = jobs.values().map(|job| job.request.bytes()).sum();
         let ending_jobs = self.origins.iter().filter(|(_, origin)| matches!(origin, super::Origin::Job(_))).count();
@@ -41,7 +40,6 @@ impl Turn {
             letters: LETTERS_MAX.saturating_sub(self.next.outbox.len()),
             jobs: (JOBS_MAX + ending_jobs).saturating_sub(jobs.len()),
             outgoing_bytes: OUTGOING_BYTES_MAX.saturating_sub(letter_bytes + job_bytes),
-            may_extend: self.may_extend,
             now_ms: self.now_ms,
         }
     }
@@ -90,10 +88,6 @@ impl Budget {
             return Err(refuse(what, "store the values in a table, or divide them among several statements"));
         }
         let schedule = if let AlarmChange::Repeat(schedule) = &effects.alarm { Some(schedule) } else { None };
-        if !self.may_extend && (schedule.is_some() || effects.removes_actor || !effects.jobs.is_empty()) {
-            let what = "jobs, repeating alarms and self-removal need all peers to run release 0.6.0 or later";
-            return Err(refuse(what.into(), "upgrade the others, which shoal status shows"));
-        }
         match schedule.map(|schedule| schedule.next_ms(self.now_ms, self.now_ms)) {
             Some(Err(error)) => Err(refuse(error.to_string(), &error.hint())),
             Some(Ok(_)) | None => Ok(()),

@@ -17,7 +17,7 @@ impl Turn {
     pub fn finish(mut self, state: State, outcomes: Vec<Outcome>) -> FinishedTurn {
         self.must_write |= state.bytes != self.next.state;
         self.next.state = state.bytes;
-        self.next.extension.layout = if self.may_extend { state.layout } else { Bytes::new() };
+        self.next.state_layout = state.layout;
         let mut finished = FinishedTurn {
             next: None,
             replies: Vec::new(),
@@ -68,11 +68,11 @@ impl Turn {
             }
             Origin::Letter { sender: (from, _), .. } => self.end_unattended(from, call, &outcome),
             Origin::Job(number) => {
-                self.next.extension.jobs.remove(&number);
+                self.next.jobs.remove(&number);
                 self.end_unattended(self.name.clone(), call, &outcome);
             }
             Origin::Retry { id, from } => {
-                self.next.extension.dead_letters.remove(id);
+                self.next.dead_letters.remove(id);
                 self.end_unattended(from, call, &outcome);
             }
             Origin::Alarm(alarm) => {
@@ -85,7 +85,7 @@ impl Turn {
                 }
             }
         }
-        self.next.change_owner(owner.clone(), self.may_extend);
+        self.next.change_owner(owner.clone());
         self.apply_effects(outcome.effects, &owner);
     }
 
@@ -105,14 +105,14 @@ impl Turn {
         for request in jobs {
             let number = self.next.next_number(self.now_ms);
             let job = PendingJob { request, owner: owner.clone(), attempt: 0, is_restored: false };
-            self.next.extension.jobs.insert(number, job);
+            self.next.jobs.insert(number, job);
         }
         self.change_alarm(if removes_actor { AlarmChange::Cancel } else { alarm }, owner);
         if removes_actor {
             self.next.state = Bytes::new();
-            self.next.extension.layout = Bytes::new();
-            self.next.extension.dead_letters = DeadLetters::default();
-            self.next.extension.removed_ms = Some(self.now_ms);
+            self.next.state_layout = Bytes::new();
+            self.next.dead_letters = DeadLetters::default();
+            self.next.removed_ms = Some(self.now_ms);
         }
     }
 
@@ -123,16 +123,15 @@ impl Turn {
             AlarmChange::Set { at_ms } => (Some(at_ms), None),
             AlarmChange::Repeat(schedule) => {
                 // Setting the same schedule again does not postpone it.
-                let same =
-                    self.next.alarm.as_ref().filter(|_| self.next.extension.schedule.as_ref() == Some(&schedule));
+                let same = self.next.alarm.as_ref().filter(|_| self.next.schedule.as_ref() == Some(&schedule));
                 let at_ms = same.map(|alarm| alarm.at_ms).or_else(|| schedule.next_ms(self.now_ms, self.now_ms).ok());
                 (at_ms, Some(schedule))
             }
         };
-        let was_suspended = self.next.extension.suspended_alarm.take().is_some();
+        let was_suspended = self.next.suspended_alarm.take().is_some();
         self.must_write |= was_suspended || self.next.alarm.is_some() || at_ms.is_some();
         self.next.alarm = at_ms.map(|at_ms| Alarm { at_ms, owner: owner.clone() });
-        self.next.extension.schedule = schedule;
+        self.next.schedule = schedule;
     }
 
     fn reply_to(&mut self, source: BatchSource, all: &Replies) -> Result<Replies, TurnRefusal> {

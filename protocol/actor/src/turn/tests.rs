@@ -30,7 +30,10 @@ fn run(head: &mut Head, now_ms: u64, fill: impl FnOnce(&mut Turn)) -> (bool, Vec
     };
     let outcomes = turn.calls().iter().map(call).collect();
     let FinishedTurn { next, replies, .. } = turn.finish(state.into(), outcomes);
-    (next.map(|next| *head = Head::decode(&next.encode().unwrap()).unwrap()).is_some(), replies)
+    (
+        next.map(|next| *head = shoal_stored::decode::<Head>(&shoal_stored::encode(&next).unwrap()).unwrap()).is_some(),
+        replies,
+    )
 }
 
 fn send(head: &mut Head, now_ms: u64, batches: &[&Batch]) -> (bool, Vec<Result<Replies, TurnRefusal>>) {

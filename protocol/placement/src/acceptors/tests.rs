@@ -19,7 +19,7 @@ const SHAPES: [&[usize]; 12] = [
 ];
 
 /// Builds a group with so many members in each zone. They take the weights in turns.
-fn group(rule: PlacementRule, sizes: &[usize], weights: &[u32]) -> Vec<Member> {
+fn group(sizes: &[usize], weights: &[u32]) -> Vec<Member> {
     let zones = sizes.iter().enumerate().flat_map(|(zone, size)| std::iter::repeat_n(zone, *size));
     let member = |(n, zone): (usize, usize)| Member {
         id: PeerId::from_bytes(*blake3::hash(&(n as u64).to_le_bytes()).as_bytes()),
@@ -29,9 +29,7 @@ fn group(rule: PlacementRule, sizes: &[usize], weights: &[u32]) -> Vec<Member> {
         revision: 1,
         since: 1,
     };
-    let mut group: Vec<Member> = zones.enumerate().map(member).collect();
-    rule.apply_to(&mut group);
-    group
+    zones.enumerate().map(member).collect()
 }
 
 fn keys(count: u64) -> impl Iterator<Item = PlacementKey> {
@@ -42,8 +40,8 @@ fn keys(count: u64) -> impl Iterator<Item = PlacementKey> {
 fn balanced_acceptors_are_the_best_of_each_zone_in_turns() {
     for sizes in SHAPES.into_iter().chain([&[90, 60, 2][..]]) {
         for (weights, count) in [(&[100][..], 5), (&[1, 400, 0, 30], 5), (&[7, 100], 9)] {
-            let members = group(Balanced, sizes, weights);
-            let prepared = AcceptorGroup::new(&members, count);
+            let members = group(sizes, weights);
+            let prepared = AcceptorGroup::new(&members, Balanced, count);
             for key in keys(100) {
                 let mut taken = BTreeMap::<&str, usize>::new();
                 let mut expected = Vec::new();
@@ -61,13 +59,11 @@ fn balanced_acceptors_are_the_best_of_each_zone_in_turns() {
 }
 
 #[test]
-fn legacy_acceptors_and_the_owners_of_chunks_do_not_change() {
+fn legacy_acceptors_are_placed_like_chunks() {
     for sizes in SHAPES {
-        let legacy = group(Legacy, sizes, &[100, 30]);
-        let balanced = group(Balanced, sizes, &[100, 30]);
+        let legacy = group(sizes, &[100, 30]);
         for key in keys(100) {
-            assert_eq!(AcceptorGroup::new(&legacy, 5).acceptors(key), owners(key, &legacy, 5));
-            assert_eq!(owners(key, &balanced, 5), owners(key, &legacy, 5));
+            assert_eq!(AcceptorGroup::new(&legacy, Legacy, 5).acceptors(key), owners(key, &legacy, 5));
         }
     }
 }
@@ -76,12 +72,12 @@ fn legacy_acceptors_and_the_owners_of_chunks_do_not_change() {
 fn the_bound_on_missing_acceptors_is_exact_for_every_set_of_members() {
     for sizes in SHAPES {
         for (rule, count) in [(Legacy, 5), (Legacy, 7), (Balanced, 3), (Balanced, 5), (Balanced, 7)] {
-            let members = group(rule, sizes, &[100]);
+            let members = group(sizes, &[100]);
             let bit = |id: PeerId| 1u32 << members.iter().position(|member| member.id == id).unwrap();
-            let prepared = AcceptorGroup::new(&members, count);
+            let prepared = AcceptorGroup::new(&members, rule, count);
             let sets = keys(3_000).map(|key| prepared.acceptors(key).into_iter().map(bit).sum::<u32>());
             let sets: std::collections::BTreeSet<u32> = sets.collect();
-            let tolerance = FaultTolerance::new(&members, count);
+            let tolerance = FaultTolerance::new(&members, rule, count);
             for away in 0..1u32 << members.len() {
                 let worst = sets.iter().map(|set| (set & away).count_ones() as usize).max().unwrap();
                 let bound = tolerance.outage(|id| away & bit(id) != 0).missing_acceptors();
@@ -108,8 +104,8 @@ fn zones_are_tolerated_as_the_manual_says() {
     ];
     for (sizes, legacy, balanced) in cases {
         for (rule, expected) in [(Legacy, legacy), (Balanced, balanced)] {
-            let members = group(rule, sizes, &[100, 1]);
-            let tolerance = FaultTolerance::new(&members, 5);
+            let members = group(sizes, &[100, 1]);
+            let tolerance = FaultTolerance::new(&members, rule, 5);
             assert_eq!(tolerance.zone_failures(), expected, "{rule}, {sizes:?}");
             assert_eq!(tolerance.critical_zones().next(), (expected == 0).then_some("0"));
             assert_eq!(needs_balancing(&members, 5), balanced > legacy, "{sizes:?}");
@@ -119,8 +115,8 @@ fn zones_are_tolerated_as_the_manual_says() {
 
 #[test]
 fn a_newcomer_replaces_at_most_one_acceptor_of_a_name() {
-    let before = AcceptorGroup::new(&group(Balanced, &[4, 4, 3], &[100]), 5);
-    let after = AcceptorGroup::new(&group(Balanced, &[4, 4, 4], &[100]), 5);
+    let before = AcceptorGroup::new(&group(&[4, 4, 3], &[100]), Balanced, 5);
+    let after = AcceptorGroup::new(&group(&[4, 4, 4], &[100]), Balanced, 5);
     for key in keys(1_000) {
         let kept = before.acceptors(key);
         assert!(after.acceptors(key).iter().filter(|id| !kept.contains(id)).count() <= 1);

@@ -32,8 +32,7 @@ fn linked_to(neighbours: impl IntoIterator<Item = PeerInfo>) -> Routes {
     let mut routes = Routes::new(0);
     for info in neighbours {
         routes.set_health(info.id, Health::Alive, Duration::ZERO);
-        let knows_relays = info.version == "0.4.0";
-        routes.link_up(info.id, info.into(), knows_relays);
+        routes.link_up(info.id, info.into());
     }
     routes.set_health(FAR, Health::Alive, Duration::ZERO);
     routes.take_actions();
@@ -69,7 +68,7 @@ fn a_dial_has_a_head_start_and_no_search_follows_if_it_succeeds() {
     let mut routes = linked_to([info(id(1))]);
     assert_eq!(routes.send(FAR, || SECOND), Way::Undecided);
     routes.tick(SECOND + HEAD_START / 2);
-    routes.link_up(FAR, info(FAR).into(), true);
+    routes.link_up(FAR, info(FAR).into());
     routes.tick(10 * SECOND);
     assert_eq!((search_of(&mut routes), routes.way(FAR)), (None, Way::Direct));
 }
@@ -86,9 +85,9 @@ fn a_peer_that_has_died_is_not_looked_for_and_leaves_nothing_behind() {
 }
 
 #[test]
-fn searches_widen_until_all_are_asked_but_for_an_earlier_release() {
-    let (old, guest) = (PeerInfo { version: "0.3.0".into(), ..info(id(101)) }, info(id(102)).into_guest());
-    let mut routes = linked_to((1..=60).map(id).map(info).chain([old, guest]));
+fn searches_widen_until_all_are_asked() {
+    let guest = info(id(102)).into_guest();
+    let mut routes = linked_to((1..=60).map(id).map(info).chain([guest]));
     let mut asked = BTreeSet::new();
     for width in [4, 9, 17, 33, 33, 33, 33] {
         let (search, candidates) = search_after_dial(&mut routes, FAR).unwrap();
@@ -96,7 +95,7 @@ fn searches_widen_until_all_are_asked_but_for_an_earlier_release() {
         asked.extend(candidates);
         routes.search_ended(FAR, search, None, SECOND);
     }
-    assert!(asked.len() == 61 && !asked.contains(&id(101)) && !routes.can_forward(id(101)));
+    assert_eq!(asked.len(), 61);
 }
 
 #[test]
@@ -143,6 +142,6 @@ fn a_relayed_peer_is_dialled_ever_more_rarely_until_a_link_replaces_the_route() 
         routes.take_actions() == [Action::Dial { peer: FAR }]
     });
     assert_eq!(dials.collect::<Vec<u32>>(), [1, 2, 4, 8, 16, 32, 64, 124, 184]);
-    routes.link_up(FAR, info(FAR).into(), true);
+    routes.link_up(FAR, info(FAR).into());
     assert_eq!((search_of(&mut routes), routes.way(FAR)), (None, Way::Direct));
 }

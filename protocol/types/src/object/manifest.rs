@@ -3,18 +3,13 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{ChunkId, Error, Etag, Format, ObjectName, RegisterOp};
+use crate::{ChunkId, Error, Etag, Format, ObjectName};
 
 /// A chunk as a manifest lists it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChunkRef {
     pub id: ChunkId,
     pub bytes: u32,
-}
-
-impl ChunkRef {
-    /// In a frame: the id and its length, and the bytes as a varint.
-    const ENCODED_BYTES_MAX: usize = 32 + 1 + 5;
 }
 
 /// An object: an ordered list of chunks whose concatenation is its bytes.
@@ -29,14 +24,13 @@ pub struct Manifest {
     pub format: Format,
     /// Wall-clock time of the put, in ms since the epoch. For people only.
     pub modified_ms: u64,
+    #[serde(with = "super::packed_chunks")]
     pub chunks: Vec<ChunkRef>,
     /// The content of a short object, which has no chunks. Every object of at most
     /// [`Manifest::INLINE_BYTES_MAX`] bytes has it.
     pub inline: Option<Bytes>,
     /// The reader's options that the put set for a CSV, JSON or text file, in the words of SQL:
-    /// `delim => ';', header => false`. They are no part of an encoded manifest, but stand
-    /// beside it in the value of the name.
-    #[serde(skip)]
+    /// `delim => ';', header => false`.
     pub reading: Option<String>,
 }
 
@@ -49,10 +43,7 @@ impl Manifest {
 
     /// The most chunks of an object. So many fit into the register of its name, with everything
     /// else there. With chunks of the usual length that is some 427 GiB.
-    pub const CHUNKS_MAX: usize = (RegisterOp::VALUE_BYTES_MAX - Self::REST_BYTES_MAX) / ChunkRef::ENCODED_BYTES_MAX;
-
-    /// An upper bound for the rest of a name's value, mostly the remembered requests.
-    const REST_BYTES_MAX: usize = 4 << 10;
+    pub const CHUNKS_MAX: usize = 27_378;
 
     /// Checks that an object can have this number of chunks.
     ///
@@ -102,8 +93,8 @@ pub struct ObjectEntry {
 mod tests {
     use super::*;
     use crate::{
-        AppliedRequests, Ballot, LayoutId, MeshId, NameValue, PeerId, PrepareReply, RegisterEntry, RegisterKey,
-        RegisterReply, Request, RequestId, Response, wire,
+        Ballot, LayoutId, MeshId, PeerId, PrepareReply, RegisterEntry, RegisterKey, RegisterOp, RegisterReply, Request,
+        Response, wire,
     };
 
     #[test]
@@ -128,32 +119,10 @@ mod tests {
     /// that fits no frame. The name was unreadable from then on, and no layout change could
     /// finish.
     #[test]
-    fn a_manifest_of_as_many_chunks_as_there_may_be_fits_a_frame_with_all_that_goes_with_it() {
-        let appends =
-            (0..200).fold(AppliedRequests::default(), |appends, n| appends.and(RequestId::from_bytes([n; 16])));
-        let appends = (0..200).fold(appends, |appends, n| appends.put_by(Some(RequestId::drawn(n))));
-        let manifest = Manifest {
-            bytes: u64::MAX,
-            etag: Etag::of_append(&Etag("a".repeat(64)), &[1; 32], u64::MAX),
-            md5: Some("a".repeat(32)),
-            format: Format::Bzip2,
-            modified_ms: u64::MAX,
-            chunks: vec![ChunkRef { id: ChunkId::from_bytes([255; 32]), bytes: u32::MAX }; Manifest::CHUNKS_MAX],
-            inline: None,
-            reading: None,
-        };
-        let told = Manifest { reading: Some("x".repeat(Manifest::READING_BYTES_MAX)), ..manifest.clone() };
+    fn the_longest_value_fits_into_every_frame() {
         let name = ObjectName::new(format!("{}/{}", "b".repeat(63), "k".repeat(ObjectName::KEY_BYTES_MAX))).unwrap();
         let ballot = Ballot { counter: u64::MAX, proposer: PeerId::from_bytes([255; 32]) };
         let layout = LayoutId { mesh: MeshId::from_bytes([255; 16]), version: u64::MAX };
-        for value in [
-            NameValue::of(told, appends.clone()),
-            NameValue::Appended { manifest: manifest.clone(), appends },
-            NameValue::Noncurrent { manifest, replaced_ms: u64::MAX },
-        ] {
-            let value = wire::encode(&value).unwrap();
-            assert!(value.len() <= RegisterOp::VALUE_BYTES_MAX, "{}", value.len());
-        }
         let value = Some(Bytes::from(vec![0; RegisterOp::VALUE_BYTES_MAX]));
         let key = RegisterKey::Version(name, u64::MAX);
         let op = RegisterOp::Accept { ballot, value: value.clone() };

@@ -4,136 +4,81 @@ use serde::{Deserialize, Serialize};
 
 use crate::{AppliedRequests, Attributes, ChunkRef, Live, Manifest};
 
-/// The value in the register of a name or of a version. `None` before the first put.
+/// The value in the register of a name or of a version. It is only stored, and never part of a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NameValue {
-    Object(Manifest),
-    /// The object was removed. The nonce tells two concurrent removals apart.
+    Object {
+        manifest: Manifest,
+        #[serde(default, skip_serializing_if = "Attributes::is_empty")]
+        attributes: Box<Attributes>,
+        /// The appends, and the puts with an id, that led to it.
+        #[serde(default, skip_serializing_if = "AppliedRequests::is_empty")]
+        requests: AppliedRequests,
+        /// In the register of a version, until when it was current (ms since the epoch).
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        replaced_ms: Option<u64>,
+    },
+    /// The name was removed.
     Tombstone {
+        /// Tells two concurrent removals apart.
         nonce: u64,
-    },
-    /// An object, and the requests that led to it: appends, and puts with an id.
-    Appended {
-        manifest: Manifest,
-        appends: AppliedRequests,
-    },
-    /// In a version's register: an old version, and until when it was current (wall
-    /// clock, ms since the epoch).
-    Noncurrent {
-        manifest: Manifest,
-        replaced_ms: u64,
-    },
-    /// The object was removed. The ids of earlier requests, or of the removal, are kept.
-    TombstoneWithRequests {
-        nonce: u64,
-        appends: AppliedRequests,
-    },
-    /// An object whose put has set the reader's options: see [`Manifest::reading`].
-    Told {
-        manifest: Manifest,
-        reading: String,
-        appends: AppliedRequests,
-        /// As in [`NameValue::Noncurrent`]; 0 in the register of a name.
-        replaced_ms: u64,
+        /// The ids of earlier requests, and of the removal.
+        #[serde(default, skip_serializing_if = "AppliedRequests::is_empty")]
+        requests: AppliedRequests,
+        /// The time of the removal, if the bucket has a history.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        deleted_ms: Option<u64>,
     },
     /// A source, a materialized view or a sink, and the ids that were drawn for its changes.
-    Live {
-        live: Box<Live>,
-        appends: AppliedRequests,
-    },
-    /// An object with attributes.
-    Described {
-        manifest: Manifest,
-        reading: Option<String>,
-        attributes: Box<Attributes>,
-        appends: AppliedRequests,
-        /// As in [`NameValue::Told`].
-        replaced_ms: u64,
-    },
+    Stream { live: Box<Live>, requests: AppliedRequests },
 }
 
 impl NameValue {
-    /// The value of a name, or with `replaced_ms` that of a version. Without attributes it is
-    /// one that earlier releases read.
-    pub fn described(
-        manifest: Manifest,
-        attributes: Attributes,
-        appends: AppliedRequests,
-        replaced_ms: Option<u64>,
-    ) -> Self {
-        match (attributes.is_empty(), replaced_ms) {
-            (true, None) => Self::of(manifest, appends),
-            (true, Some(replaced_ms)) => Self::former(manifest, replaced_ms),
-            (false, _) => Self::Described {
-                reading: manifest.reading.clone(),
-                manifest,
-                attributes: Box::new(attributes),
-                appends,
-                replaced_ms: replaced_ms.unwrap_or(0),
-            },
-        }
+    /// Returns a current object without attributes or requests.
+    pub fn object(manifest: Manifest) -> Self {
+        Self::Object { manifest, attributes: Box::default(), requests: AppliedRequests::default(), replaced_ms: None }
     }
 
-    /// The value of a name with this object, which these requests led to.
-    pub fn of(manifest: Manifest, appends: AppliedRequests) -> Self {
-        match manifest.reading.clone() {
-            Some(reading) => Self::Told { manifest, reading, appends, replaced_ms: 0 },
-            None if appends.is_empty() => Self::Object(manifest),
-            None => Self::Appended { manifest, appends },
-        }
+    /// Returns the value of a version's register.
+    pub fn version(manifest: Manifest, attributes: Attributes, replaced_ms: u64) -> Self {
+        let (attributes, requests) = (Box::new(attributes), AppliedRequests::default());
+        Self::Object { manifest, attributes, requests, replaced_ms: Some(replaced_ms) }
     }
 
-    /// The value of a version's register.
-    pub fn former(manifest: Manifest, replaced_ms: u64) -> Self {
-        match manifest.reading.clone() {
-            Some(reading) => Self::Told { manifest, reading, appends: AppliedRequests::default(), replaced_ms },
-            None => Self::Noncurrent { manifest, replaced_ms },
-        }
+    /// Returns a tombstone that remembers nothing.
+    pub fn tombstone(nonce: u64) -> Self {
+        Self::Tombstone { nonce, requests: AppliedRequests::default(), deleted_ms: None }
     }
 
-    /// The object, if there is one, without the reader's options.
     pub fn manifest(&self) -> Option<&Manifest> {
         match self {
-            Self::Object(manifest)
-            | Self::Appended { manifest, .. }
-            | Self::Noncurrent { manifest, .. }
-            | Self::Told { manifest, .. }
-            | Self::Described { manifest, .. } => Some(manifest),
-            Self::Tombstone { .. } | Self::TombstoneWithRequests { .. } | Self::Live { .. } => None,
+            Self::Object { manifest, .. } => Some(manifest),
+            Self::Tombstone { .. } | Self::Stream { .. } => None,
         }
     }
 
-    /// The object, if there is one, with the reader's options and its attributes.
     pub fn into_object(self) -> Option<(Manifest, Attributes)> {
         match self {
-            Self::Object(manifest) | Self::Appended { manifest, .. } | Self::Noncurrent { manifest, .. } => {
-                Some((manifest, Attributes::default()))
-            }
-            Self::Told { manifest, reading, .. } => {
-                Some((Manifest { reading: Some(reading), ..manifest }, Attributes::default()))
-            }
-            Self::Described { manifest, reading, attributes, .. } => {
-                Some((Manifest { reading, ..manifest }, *attributes))
-            }
-            Self::Tombstone { .. } | Self::TombstoneWithRequests { .. } | Self::Live { .. } => None,
+            Self::Object { manifest, attributes, .. } => Some((manifest, *attributes)),
+            Self::Tombstone { .. } | Self::Stream { .. } => None,
         }
     }
 
-    /// Only what an [`ObjectSummary`](crate::ObjectSummary) needs, some 130 bytes. What is no
-    /// object becomes a tombstone.
+    /// Keeps only what an [`ObjectSummary`](crate::ObjectSummary) needs, some 200 bytes. Any other value becomes a
+    /// tombstone.
     #[must_use]
     pub fn abridged(self) -> Self {
         let Some((manifest, Attributes { s3_etag, is_folder, .. })) = self.into_object() else {
-            return Self::Tombstone { nonce: 0 };
+            return Self::tombstone(0);
         };
         let manifest = Manifest { chunks: Vec::new(), inline: None, reading: None, ..manifest };
-        let attributes = Attributes { s3_etag, is_folder, ..Attributes::default() };
-        Self::described(manifest, attributes, AppliedRequests::default(), None)
+        let attributes = Box::new(Attributes { s3_etag, is_folder, ..Attributes::default() });
+        Self::Object { manifest, attributes, requests: AppliedRequests::default(), replaced_ms: None }
     }
 
     /// The chunks that it keeps from garbage collection.
     pub fn chunks(&self) -> impl Iterator<Item = &ChunkRef> {
-        let live = if let Self::Live { live, .. } = self { Some(live.chunks()) } else { None };
+        let live = if let Self::Stream { live, .. } = self { Some(live.chunks()) } else { None };
         self.manifest().into_iter().flat_map(|manifest| &manifest.chunks).chain(live.into_iter().flatten())
     }
 }

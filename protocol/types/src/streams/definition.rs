@@ -38,6 +38,29 @@ pub struct LiveDefinition {
     pub follows_tables: bool,
     /// What else the engine fixes at the creation, in its own encoding.
     pub engine: Bytes,
+    /// The rules by which a view is planned. Its state has the types that they gave, so they never change.
+    pub planner_version: PlannerVersion,
+}
+
+/// The release that introduced a set of planning rules.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum PlannerVersion {
+    #[serde(rename = "0.3.0")]
+    Initial,
+    /// A literal that meets a DECIMAL is a DECIMAL, and not a DOUBLE.
+    #[serde(rename = "0.4.0")]
+    DecimalLiterals,
+    /// Plain text has the type that its format implies, and arithmetic is exact.
+    #[serde(rename = "0.5.0")]
+    ExactArithmetic,
+    /// Ranks divide into fractions, and equal dates are one key.
+    #[serde(rename = "0.6.0")]
+    FractionalRanks,
+}
+
+impl PlannerVersion {
+    /// The rules of queries and of new views.
+    pub const CURRENT: Self = Self::FractionalRanks;
 }
 
 /// The three kinds of live names.
@@ -109,6 +132,7 @@ impl LiveDefinition {
             tables: Vec::new(),
             follows_tables: false,
             engine: Bytes::new(),
+            planner_version: PlannerVersion::CURRENT,
         }
     }
 

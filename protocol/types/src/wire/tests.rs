@@ -4,11 +4,11 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::{
-    AppliedRequests, Ballot, ChunkId, ChunkRef, DiskState, Etag, FlowHeader, Format, FragmentId, Gossip, InputPin,
-    JobId, LastScrub, Layout, Manifest, Member, MeshId, NameValue, ObjectName, OutputId, PeerCondition, PeerId,
-    PeerInfo, PrepareReply, RecoveryStats, ReferencesFrom, RegisterEntry, RegisterKey, RegisterKind, RegisterOp,
-    RegisterPlace, RegisterReply, RegisterSlot, RegisterSpan, ReplicationFactor, Request, RequestId, Response,
-    RoleChange, ScrubProgress, SecretText, Secrets, StageId, TaskId, TaskReport, TaskSpec,
+    Ballot, ChunkId, ChunkRef, DiskState, Etag, FlowHeader, Format, FragmentId, Gossip, InputPin, JobId, LastScrub,
+    Layout, Manifest, Member, MeshId, ObjectName, OutputId, PeerCondition, PeerId, PeerInfo, PrepareReply,
+    RecoveryStats, ReferencesFrom, RegisterEntry, RegisterKey, RegisterKind, RegisterOp, RegisterPlace, RegisterReply,
+    RegisterSlot, RegisterSpan, ReplicationFactor, Request, Response, RoleChange, ScrubProgress, SecretText, Secrets,
+    StageId, TaskId, TaskReport, TaskSpec,
 };
 
 fn peer() -> PeerId {
@@ -68,11 +68,6 @@ fn every_kind_of_value_reads_back_as_it_was_written_and_only_whole() {
     let value = Some(Bytes::from_static(b"value"));
     check(layout());
     check(manifest());
-    check(NameValue::Object(manifest()));
-    check(NameValue::Tombstone { nonce: 7 });
-    let appends = AppliedRequests::default().and(RequestId::from_bytes([1; 16])).and(RequestId::from_bytes([2; 16]));
-    check(NameValue::Appended { manifest: manifest(), appends: appends.clone() });
-    check(NameValue::TombstoneWithRequests { nonce: 7, appends });
     check(ObjectName::new("bucket/key").unwrap());
     check(RegisterEntry { key: key.clone(), promised: ballot, accepted: Ballot::ZERO, value: value.clone() });
     let info = PeerInfo {
@@ -227,7 +222,6 @@ fn survives(bytes: &[u8]) {
     let _ = decode::<LastScrub>(bytes);
     let _ = decode::<Layout>(bytes);
     let _ = decode::<Manifest>(bytes);
-    let _ = decode::<NameValue>(bytes);
     let _ = decode::<RegisterEntry>(bytes);
     let _ = decode::<PeerInfo>(bytes);
 }

@@ -227,29 +227,3 @@ fn a_recovery_outlives_its_guest_and_can_be_repeated_after_its_leader_loses_powe
         });
     }
 }
-
-#[test]
-fn members_of_an_earlier_release_are_skipped_and_named_if_there_is_no_other() {
-    mesh_of(3, async |mesh| {
-        let restart_as = async |host: u32, version| {
-            mesh.world.crash(HostId(host), Death::Kill);
-            mesh.world.state().hosts[host as usize].version = version;
-            start(&mesh, host).await;
-        };
-        restart_as(0, "0.5.0").await;
-        restart_as(1, "0.5.0").await;
-        start(&mesh, 3).await;
-        kill(&mesh, &[2]).await;
-        assert_refused(remove_lost(&mesh, 3, 2).await, "before 0.6.0");
-        assert_refused(recover(&mesh, 3, PREVIEW).await, "before 0.6.0");
-        let guest = mesh.peer(3);
-        let old = mesh.peer(0).id();
-        assert_refused(mesh.ask(async move { guest.metrics_of(old).await }).await, "before 0.6.0");
-
-        restart_as(1 - first_asked(&mesh, &[0, 1]), "0.6.0").await;
-        mesh.pass(10 * SECOND).await;
-        remove_lost(&mesh, 3, 2).await.unwrap();
-        mesh.pass(20 * SECOND).await;
-        assert_eq!(members(&mesh, 3), 2);
-    });
-}

@@ -259,7 +259,7 @@ fn what_was_removed_from_the_history_while_its_name_stood_for_it_is_there_once_i
         let entry = store.register_get(&RegisterKey::Object(name(OBJECT))).unwrap().unwrap();
         let hash = blake3::hash(&entry.value.unwrap());
         let number = u64::from_be_bytes(*hash.as_bytes().first_chunk().unwrap());
-        let removed = wire::encode(&NameValue::Tombstone { nonce: 7 }).unwrap();
+        let removed = shoal_stored::encode(&NameValue::tombstone(7)).unwrap();
         mesh.plant(&RegisterKey::Version(name(OBJECT), number), &removed);
         mesh.put(2, OBJECT, 2).await;
         assert!(mesh.told(1).await && mesh.told(2).await);
@@ -276,7 +276,7 @@ fn former_versions_go_whatever_comes_before_them() {
         let manifest = mesh.on(0, |peer| async move { peer.stat(name(OBJECT)).await }).await.unwrap();
         mesh.put(0, OBJECT, 2).await;
         let odd = Bytes::from_static(&[0xff; 9]);
-        let former = wire::encode(&NameValue::Noncurrent { manifest, replaced_ms: 1 }).unwrap();
+        let former = shoal_stored::encode(&NameValue::version(manifest, Default::default(), 1)).unwrap();
         mesh.plant(&RegisterKey::Version(name("early/odd"), 1), &odd);
         mesh.plant(&RegisterKey::Bucket("early".parse().unwrap()), &odd);
         mesh.plant(&RegisterKey::Version(name("early/object"), 1), &former);

@@ -25,12 +25,7 @@ fn two_without_a_link_bring_to_nobody_what_the_other_has() {
 
 fn bring_to_nobody(replicas: u32) {
     mesh_of_copies(replicas, 5, 41, |mesh| async move {
-        // Nobody relays to an earlier release.
-        for host in [0, 3].map(HostId) {
-            mesh.world.crash(host, Death::Kill);
-            mesh.world.state().hosts[host.index()].version = "0.3.0";
-            mesh.world.start(host);
-        }
+        mesh.world.state().network.calls.blocks_relays = true;
         part(&mesh.world, 0, 3);
         mesh.pass(INTERVAL).await;
         mesh.put_many(0).await;

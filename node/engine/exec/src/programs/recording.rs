@@ -2,13 +2,17 @@
 //!
 //! An event is its kind in one byte, the lengths of a path and of a body in four bytes each, and those two.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use bytes::{Buf, BytesMut};
 use datafusion::common::Result as DfResult;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_ports::{ByteStream, ProgramEvent};
-use shoal_types::{Error, ProgramReport, Result, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Error, ProgramReport, Result};
 
 use super::spool::Spool;
 
@@ -21,6 +25,18 @@ const HEAD_BYTES: usize = 9;
 const ONLY_LOGGED: &str = "some reused processes wrote only to their standard error; \
                            if they failed unnoticed, begin the command with: set -o pipefail;";
 
+/// The part of a process's report that a replay repeats.
+#[derive(Serialize, Deserialize)]
+struct ProgramSummary {
+    counters: BTreeMap<(String, String), i64>,
+    statuses: BTreeMap<String, u64>,
+    warnings: BTreeSet<String>,
+}
+
+impl Stored for ProgramSummary {
+    const KIND: Kind = Kind::ProgramSummary;
+}
+
 pub(super) type Events = BoxStream<'static, Result<ProgramEvent>>;
 
 /// Adds an event. Of a report, only the counters, statuses and warnings are recorded.
@@ -31,7 +47,9 @@ pub(super) fn record(event: &ProgramEvent, spool: &mut Spool) -> DfResult<()> {
         ProgramEvent::Ended { report, .. } => {
             let mut warnings = report.warnings.clone();
             warnings.extend((report.logs > 0 && spool.is_empty()).then(|| ONLY_LOGGED.to_owned()));
-            (ENDED, "", wire::encode(&(&report.counters, &report.statuses, warnings)).map_err(external)?)
+            let summary =
+                ProgramSummary { counters: report.counters.clone(), statuses: report.statuses.clone(), warnings };
+            (ENDED, "", shoal_stored::encode(&summary).map_err(external)?)
         }
     };
     let lengths = [path.len(), body.len()].map(|length| (length as u32).to_be_bytes());
@@ -66,7 +84,8 @@ fn take_event(buffer: &mut BytesMut) -> Result<Option<ProgramEvent>> {
         OUTPUT => ProgramEvent::Output(bytes),
         ENDED => {
             let mut report = ProgramReport::default();
-            (report.counters, report.statuses, report.warnings) = wire::decode(&bytes)?;
+            ProgramSummary { counters: report.counters, statuses: report.statuses, warnings: report.warnings } =
+                shoal_stored::decode(&bytes)?;
             ProgramEvent::Ended { report: Box::new(report), failure: None }
         }
         _ => return Err(Error::invalid("a kept result is damaged", "give another --reuse-version")),

@@ -91,7 +91,7 @@ async fn finish(
     let mut session = Session::default();
     session.transaction = Some(transaction.clone());
     let (catalog, _) = Catalog::of_source(planner, planning, &session.source("COMMIT", None)?).await?;
-    match commit(&catalog, &transaction, &CommitSteps::of(&session, &catalog), task_memory_bytes).await {
+    match commit(&catalog, &transaction, &CommitSteps::of(&session), task_memory_bytes).await {
         Err(error) if !is_refusal(&error) => return Err(error),
         Err(_) => return close(&catalog, &transaction).await,
         Ok(()) => {}

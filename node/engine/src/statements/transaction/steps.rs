@@ -72,7 +72,7 @@ pub(super) fn new_name_of<'a>(changes: &'a PendingChanges, folder: &str) -> Opti
 }
 
 impl CommitSteps {
-    pub(super) fn of(session: &Session, catalog: &Catalog<'_>) -> Self {
+    pub(super) fn of(session: &Session) -> Self {
         let mut steps = Self::default();
         let Some(changes) = session.transaction.as_ref().map(|it| &it.changes) else { return steps };
         for (home, last) in changes.entries.iter().filter(|(home, _)| !changes.names.contains_key(*home)) {
@@ -99,7 +99,7 @@ impl CommitSteps {
         }
         // A rename also frees a name, which no mark guards. So it comes last, where it may be the deciding step.
         steps.creations.sort_by_key(|step| matches!(step.action, StepAction::RenameTable { .. }));
-        steps.obstacle = steps.find_obstacle(catalog);
+        steps.obstacle = steps.find_obstacle();
         // A drop that comes last takes along the rows that have come since the transaction was decided.
         let are_local = !steps.rest.iter().any(|step| step.is_drop() && is_remote_url(&step.folder));
         let drops = steps.rest.iter().filter(|step| step.is_drop()).count();
@@ -119,13 +119,11 @@ impl CommitSteps {
         &self.creations[..self.creations.len().saturating_sub(usize::from(self.contested.is_empty()))]
     }
 
-    fn find_obstacle(&self, catalog: &Catalog<'_>) -> Option<&'static str> {
+    fn find_obstacle(&self) -> Option<&'static str> {
         if self.contested.iter().any(|step| matches!(step.action, StepAction::RenameTable { .. })) {
             Some("if it also renames that")
-        } else if self.contested.iter().any(|step| is_remote_url(&step.folder)) {
-            Some("if that is at a URL")
         } else {
-            catalog.planning.has_other_releases().then_some("while a peer runs another release")
+            self.contested.iter().any(|step| is_remote_url(&step.folder)).then_some("if that is at a URL")
         }
     }
 

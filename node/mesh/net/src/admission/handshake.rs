@@ -2,10 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{
-    AtomicBool,
-    Ordering::{Relaxed, Release},
-};
+use std::sync::atomic::{AtomicBool, Ordering::Release};
 use std::time::Duration;
 
 use futures::{AsyncReadExt, AsyncWriteExt};
@@ -42,7 +39,6 @@ pub(crate) async fn dial(
     let ours = Hello::new(shared.protocol, role);
     send_hello(&mut stream, &ours).await?;
     let theirs = match read_hello(&mut stream, shared.protocol).await? {
-        Ok(theirs) if is_refused_as_legacy(&shared, &theirs) => return Err(RefusalReport::LegacyRelease.into()),
         Ok(theirs) if theirs.role == role => theirs,
         Ok(_) | Err(BadHello::Malformed) => return Err(refuse(stream, Refusal::Malformed).await),
         Err(BadHello::Version(theirs)) => {
@@ -94,11 +90,6 @@ pub(crate) async fn listen(mut stream: Stream, handshake: HandshakeContext) -> R
     let HandshakeContext { shared, peer, accepting, link } = handshake;
     let theirs = read_hello(&mut stream, shared.protocol).await?;
     let role = theirs.map_or(Role::Control, |hello| hello.role);
-    if theirs.is_ok_and(|hello| is_refused_as_legacy(&shared, &hello)) {
-        // Another protocol number is the only refusal that tells such a peer about its version.
-        send_hello(&mut stream, &Hello::new(shared.protocol + 1, role)).await?;
-        return Err(HandshakeFailure { refused: RefusalReport::LegacyRelease, stream: Some(stream) });
-    }
     let ours = Hello::new(shared.protocol, role);
     send_hello(&mut stream, &ours).await?;
     let theirs = match theirs {
@@ -148,10 +139,6 @@ pub(crate) async fn listen(mut stream: Stream, handshake: HandshakeContext) -> R
         return Err(error.into());
     }
     Ok(link)
-}
-
-fn is_refused_as_legacy(shared: &NetState, hello: &Hello) -> bool {
-    hello.is_legacy() && shared.refuses_legacy_peers.load(Relaxed)
 }
 
 async fn send_hello(stream: &mut Stream, hello: &Hello) -> Result<(), RefusalReport> {

@@ -13,9 +13,6 @@ use crate::link::Role;
 
 const MAGIC: &[u8; 8] = b"shoaladm";
 
-/// From 0.6.0 on, a hello's nonce ends with these bytes. Earlier releases take them for random ones.
-const NONCE_SUFFIX: &[u8; 8] = b"shoal0.6";
-
 pub(super) const HELLO_BYTES: usize = 43;
 pub(super) const HEAD_BYTES: usize = 3;
 pub(super) const PROOF_BYTES: usize = 32;
@@ -35,16 +32,9 @@ pub(super) struct Hello {
 }
 
 impl Hello {
-    /// Returns a hello with a fresh nonce of 192 random bits.
+    /// Returns a hello with a fresh nonce of 256 random bits.
     pub(super) fn new(version: u16, role: Role) -> Self {
-        let mut nonce: [u8; 32] = rand::random();
-        nonce[32 - NONCE_SUFFIX.len()..].copy_from_slice(NONCE_SUFFIX);
-        Self { version, role, nonce }
-    }
-
-    /// Whether the sender runs a release before 0.6.0.
-    pub(super) fn is_legacy(&self) -> bool {
-        !self.nonce.ends_with(NONCE_SUFFIX)
+        Self { version, role, nonce: rand::random() }
     }
 
     pub(super) fn encode(&self) -> [u8; HELLO_BYTES] {

@@ -53,8 +53,6 @@ pub(crate) enum RefusalReport {
         theirs: u16,
         ours: u16,
     },
-    /// The other end's release does not know this mesh's placement rule.
-    LegacyRelease,
     /// The other end's key is not of the kind that peers have.
     NoPeer,
     /// It did not speak, or stopped speaking.
@@ -70,7 +68,7 @@ impl RefusalReport {
             Self::Here(refusal) | Self::There(refusal) => {
                 !matches!(refusal, Refusal::Duplicate | Refusal::NoControl | Refusal::Stopping)
             }
-            Self::OtherVersion { .. } | Self::LegacyRelease | Self::NoPeer | Self::Silent | Self::Lost(_) => true,
+            Self::OtherVersion { .. } | Self::NoPeer | Self::Silent | Self::Lost(_) => true,
         }
     }
 }
@@ -99,10 +97,12 @@ impl fmt::Display for RefusalReport {
             Self::There(Refusal::Malformed) => f.write_str("it says that this peer does not follow Shoal's protocol"),
             Self::Here(Refusal::Stopping) => f.write_str("this peer is stopping"),
             Self::There(Refusal::Stopping) => f.write_str("it is stopping"),
-            Self::OtherVersion { theirs, ours } => write!(f, "it speaks protocol {theirs}, this peer {ours}"),
-            Self::LegacyRelease => {
-                f.write_str("it runs a release before 0.6.0, and this mesh uses balanced placement: upgrade that peer")
-            }
+            Self::OtherVersion { theirs, ours } => write!(
+                f,
+                "it runs {} release, which speaks protocol {theirs} and not {ours}: stop all peers, upgrade them to \
+                 one release, and start them again",
+                if theirs < ours { "an earlier" } else { "a later" }
+            ),
             Self::NoPeer => f.write_str("its key is not an ed25519 key, so it is no peer"),
             Self::Silent => f.write_str("it did not answer in time"),
             Self::Lost(why) => write!(f, "the connection broke during admission: {why}"),

@@ -38,8 +38,12 @@ async fn another_protocol_version_is_refused_and_both_sides_know_which() {
     let (mut a, mut b) = (peer_of(other).await, peer().await);
     a.dial(&b);
     let (old, new) = (PROTOCOL, PROTOCOL + 1);
-    assert_eq!(refusal(a.next().await), format!("it speaks protocol {old}, this peer {new}"));
-    assert_eq!(refusal(b.next().await), format!("it speaks protocol {new}, this peer {old}"));
+    let step = "stop all peers, upgrade them to one release, and start them again";
+    let earlier = format!("it runs an earlier release, which speaks protocol {old} and not {new}: {step}");
+    assert_eq!(refusal(a.next().await), earlier);
+    let later = format!("it runs a later release, which speaks protocol {new} and not {old}: {step}");
+    assert_eq!(refusal(b.next().await), later);
+    assert!(a.transport.earlier_release_at().is_some() && b.transport.earlier_release_at().is_none());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -30,8 +30,8 @@ const VERIFICATION_CACHE_BYTES: usize = 1 << 20;
 
 /// The version of keys and values that this build writes. It reads those
 /// before, too, and makes this of them: 1 had no logs and no promises apart, 2
-/// no horizon.
-const FORMAT: u32 = 3;
+/// no horizon. Format 4 has the tables of 3, and keeps out the releases that cannot read versioned values.
+const FORMAT: u32 = 4;
 const FORMAT_FIRST: u32 = 1;
 
 /// Compacting is worth its time once rows of so many bytes have gone.
@@ -422,6 +422,6 @@ pub(super) fn damaged(file: &str, why: &str) -> Error {
 fn foreign(what: &str) -> Error {
     Error::invalid(
         format!("the registers in {FILE} are of {what}, this build reads formats {FORMAT_FIRST} to {FORMAT}"),
-        "start the version of Shoal that wrote them, or give another directory with --dir, or MeshBuilder::dir",
+        "upgrade this peer to the release that wrote them, or give another directory with --dir, or MeshBuilder::dir",
     )
 }

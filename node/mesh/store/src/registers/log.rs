@@ -16,7 +16,6 @@ use std::io::{self, ErrorKind};
 
 use serde::{Deserialize, Serialize};
 use shoal_ports::DiskFile;
-use shoal_types::wire;
 
 use super::database::Table;
 use super::group_commit::Rows;
@@ -133,7 +132,7 @@ pub(super) fn record(rows: &Rows, earlier: &Rows) -> shoal_types::Result<(bytes:
             None => Row(table.number(), key.clone(), value.clone()),
         });
     }
-    Ok((wire::encode(&record)?, record.iter().any(|row| row.0 == PATCHED)))
+    Ok((super::row::encode(&record)?, record.iter().any(|row| row.0 == PATCHED)))
 }
 
 /// The log in a file, if there is one later than generation `checkpointed`. An end that was torn off was never
@@ -154,7 +153,7 @@ pub(super) fn read(file: &dyn DiskFile, checkpointed: u64) -> io::Result<Option<
     let mut rows = Rows::new();
     let (mut at, mut sequence) = (RECORDS, 0);
     while let Some(record) = read_record(file, &key, at, len, sequence)? {
-        let decoded: Vec<Row> = wire::decode(&record).map_err(invalid)?;
+        let decoded: Vec<Row> = super::row::decode(&record).map_err(invalid)?;
         for Row(table, key, value) in decoded {
             if table == PATCHED {
                 let row = rows.entry((Table::Registers, key)).or_default();

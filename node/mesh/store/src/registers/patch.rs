@@ -4,7 +4,6 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_types::wire;
 
 /// The lengths of the values that are patched. A shorter one takes a page of the disk either way.
 const VALUE_BYTES: std::ops::RangeInclusive<usize> = 2 << 10..=4 << 20;
@@ -51,12 +50,12 @@ pub(super) fn encode(old: &[u8], new: &Bytes) -> Option<Bytes> {
         done = at;
     }
     pieces.push(Piece { literal: new.slice(done..), start: 0, length: 0 });
-    wire::encode(&Patch { pieces, check: check(new) }).ok().filter(|patch| patch.len() <= new.len() / 2)
+    super::row::encode(&Patch { pieces, check: check(new) }).ok().filter(|patch| patch.len() <= new.len() / 2)
 }
 
 /// The new value; `None` if this is no patch of `old`.
 pub(super) fn apply(old: &[u8], patch: &[u8]) -> Option<Bytes> {
-    let patch: Patch = wire::decode(patch).ok().filter(|_| VALUE_BYTES.contains(&old.len()))?;
+    let patch: Patch = super::row::decode(patch).ok().filter(|_| VALUE_BYTES.contains(&old.len()))?;
     let mut new = Vec::with_capacity(old.len());
     for Piece { literal, start, length } in patch.pieces {
         new.extend_from_slice(&literal);

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use shoal_ports::{RegisterPut, Store};
-use shoal_types::{Ballot, Error, NameValue, RegisterEntry, wire};
+use shoal_types::{Ballot, Error, NameValue, RegisterEntry};
 
 use super::faulty::Faulty;
 use super::{config, entry};
 use crate::{LocalDisk, LocalStore, StoreConfig};
 
 fn removal(name: &str, counter: u64) -> RegisterPut {
-    let value = Some(wire::encode(&NameValue::Tombstone { nonce: 1 }).unwrap());
+    let value = Some(shoal_stored::encode(&NameValue::tombstone(1)).unwrap());
     RegisterEntry { value, ..entry(name, counter) }.into()
 }
 

@@ -73,8 +73,8 @@ impl ClusterMap {
 
     /// Returns the failures that each group tolerates, in the order of [`Layout::groups`].
     pub fn tolerances(&self) -> &[FaultTolerance] {
-        let analyze = |group| FaultTolerance::new(group, self.register_owners());
-        self.tolerances.get_or_init(|| self.groups().map(analyze).collect())
+        let analyze = |(group, rule)| FaultTolerance::new(group, rule, self.register_owners());
+        self.tolerances.get_or_init(|| self.groups_with_rules().map(analyze).collect())
     }
 
     /// The share of all copies that each present member has, in millionths. The same on

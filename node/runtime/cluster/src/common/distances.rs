@@ -253,7 +253,7 @@ impl Node {
         let took = self.ports.clock.now().saturating_sub(began);
         let neighbours = match wire::decode::<Result<Response>>(&answer)? {
             Ok(Response::Neighbours(named)) => named.into_iter().take(NEIGHBOURS_MAX).collect(),
-            // An earlier release refuses the question, and does so as quickly.
+            // A refusal measures the distance too.
             Ok(_) | Err(_) => Vec::new(),
         };
         self.distance_table().note(peer, took, Some(neighbours));

@@ -11,6 +11,3 @@ pub enum StopReason {
     /// Something in it broke, or its disk or network did.
     Failed(String),
 }
-
-#[deprecated(note = "use `StopReason`")]
-pub type Stopped = StopReason;

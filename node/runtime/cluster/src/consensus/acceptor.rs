@@ -347,9 +347,6 @@ impl Consensus {
     }
 }
 
-#[deprecated(note = "use `AcceptorState`")]
-pub type State = AcceptorState;
-
 #[cfg(test)]
 mod tests {
     use shoal_mocks::{Network, Store as Kept, info, ports};

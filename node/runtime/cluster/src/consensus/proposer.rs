@@ -303,12 +303,6 @@ fn failed(key: &RegisterKey, failure: Failure) -> Error {
     }
 }
 
-#[deprecated(note = "use `ProposalStart`")]
-pub type Begin = ProposalStart;
-
-#[deprecated(note = "use `ProposalOptions`")]
-pub type Proposing = ProposalOptions;
-
 #[cfg(test)]
 mod tests {
     use shoal_types::MeshId;

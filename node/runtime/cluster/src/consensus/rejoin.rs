@@ -11,8 +11,10 @@
 //! between repeats the cleanup. Ballots of two meshes do not compare, so state of
 //! another mesh is deleted as a whole.
 
+use serde::{Deserialize, Serialize};
 use shoal_ports::Store;
-use shoal_types::{Ballot, Layout, LayoutId, MeshId, RegisterKey, Result, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Ballot, Layout, LayoutId, MeshId, RegisterKey, Result};
 
 use crate::common::fault_injection::InjectedBug;
 use crate::consensus::proposer::floor;
@@ -22,15 +24,26 @@ use crate::consensus::{Consensus, register_scan};
 /// registers belong.
 const NOTE: &str = "registers";
 
+/// The layout version in which this peer was added to a mesh.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Joined {
+    mesh: MeshId,
+    since: u64,
+}
+
+impl Stored for Joined {
+    const KIND: Kind = Kind::Joined;
+}
+
 impl Consensus {
     /// Whether a layout adds this peer, for the first time or again. `is_new` tells
     /// whether the layout was not in force here before.
     pub(crate) async fn has_rejoined(&self, layout: &Layout, is_new: bool) -> Result<bool> {
         let Some(since) = layout.since(self.me) else { return Ok(false) };
         let (store, mesh) = (self.ports.store.clone(), layout.mesh);
-        let known = move || store.note_get(NOTE)?.map(|note| wire::decode::<(MeshId, u64)>(&note)).transpose();
+        let known = move || store.note_get(NOTE)?.map(|note| shoal_stored::decode::<Joined>(&note)).transpose();
         match self.blocking(known).await? {
-            Some(known) => Ok(known != (mesh, since)),
+            Some(known) => Ok(known != Joined { mesh, since }),
             None if is_new => Ok(true),
             // The layout is older than this note.
             None => self.note_joined(mesh, since).await.map(|()| false),
@@ -53,14 +66,14 @@ impl Consensus {
     }
 
     async fn note_joined(&self, mesh: MeshId, since: u64) -> Result<()> {
-        let (store, note) = (self.ports.store.clone(), wire::encode(&(mesh, since))?);
+        let (store, note) = (self.ports.store.clone(), shoal_stored::encode(&Joined { mesh, since })?);
         self.blocking(move || store.note_put(NOTE, &note)).await
     }
 }
 
 fn drop_below(store: &dyn Store, mesh: MeshId, floor: Ballot) -> Result<usize> {
-    let known = store.note_get(NOTE)?.map(|note| wire::decode::<(MeshId, u64)>(&note)).transpose()?;
-    if known.is_none_or(|(known, _)| known != mesh) {
+    let known = store.note_get(NOTE)?.map(|note| shoal_stored::decode::<Joined>(&note)).transpose()?;
+    if known.is_none_or(|known| known.mesh != mesh) {
         store.register_clear()?;
         return Ok(0);
     }

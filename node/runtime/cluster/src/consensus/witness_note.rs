@@ -5,19 +5,24 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use shoal_messages::{PromiseHistory, PromiseMark};
 use shoal_ports::Store;
-use shoal_types::{Error, ErrorCode, PeerId, Result, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Error, ErrorCode, PeerId, Result};
 
 const NOTE: &str = "witnesses";
 
-/// The details of a verdict have a note of their own, so that 0.5.0 still reads the other.
+/// The note with the details of a verdict.
 const VERDICT_NOTE: &str = "witness-verdict";
 
 /// The stored finding that a directory has forgotten its promises. It keeps the peer from starting.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct HistoryVerdict {
-    /// The name and address of the member that has seen a later state. Release 0.5.0 does not record them.
+    /// The name and address of the member that has seen a later state.
     pub witness: Option<String>,
+}
+
+impl Stored for HistoryVerdict {
+    const KIND: Kind = Kind::HistoryVerdict;
 }
 
 impl HistoryVerdict {
@@ -26,7 +31,7 @@ impl HistoryVerdict {
         if WitnessNote::stored(store)?.refused != Some(me) {
             return Ok(None);
         }
-        Ok(Some(store.note_get(VERDICT_NOTE)?.map(|note| wire::decode(&note)).transpose()?.unwrap_or_default()))
+        Ok(Some(store.note_get(VERDICT_NOTE)?.map(|note| shoal_stored::decode(&note)).transpose()?.unwrap_or_default()))
     }
 
     /// Lets a stopped peer start again. Its own marks stay, so a member of another history still refuses it.
@@ -38,7 +43,7 @@ impl HistoryVerdict {
     }
 
     pub(super) fn write(&self, store: &dyn Store) -> Result<()> {
-        store.note_put(VERDICT_NOTE, &wire::encode(self)?)
+        store.note_put(VERDICT_NOTE, &shoal_stored::encode(self)?)
     }
 }
 
@@ -49,6 +54,10 @@ pub(crate) struct WitnessNote {
     pub(super) seen: BTreeMap<PeerId, PromiseMark>,
     /// The identity under which this directory was found to have forgotten.
     pub(super) refused: Option<PeerId>,
+}
+
+impl Stored for WitnessNote {
+    const KIND: Kind = Kind::Witnesses;
 }
 
 impl WitnessNote {
@@ -72,11 +81,11 @@ impl WitnessNote {
     }
 
     fn stored(store: &dyn Store) -> Result<Self> {
-        Ok(store.note_get(NOTE)?.map(|note| wire::decode(&note)).transpose()?.unwrap_or_default())
+        Ok(store.note_get(NOTE)?.map(|note| shoal_stored::decode(&note)).transpose()?.unwrap_or_default())
     }
 
     pub(super) fn write(&self, store: &dyn Store) -> Result<()> {
-        store.note_put(NOTE, &wire::encode(self)?)
+        store.note_put(NOTE, &shoal_stored::encode(self)?)
     }
 }
 

@@ -31,13 +31,14 @@ impl Layouts {
         let mut away = self.unavailable_members(layout).peers;
         away.extend(elsewhere);
         away.extend(self.sick_members_away(layout).await);
-        for group in layout.groups() {
+        for (group, rule) in layout.groups_with_rules() {
             let acceptors = match self.has_injected(InjectedBug::CountsWeightless) {
                 true => layout.register_owners().min(group.len()),
                 false => layout.register_owners_among(group),
             };
             let tolerated = acceptors.saturating_sub(1) / 2;
-            let missing = FaultTolerance::new(group, acceptors).outage(|peer| away.contains(&peer)).missing_acceptors();
+            let missing =
+                FaultTolerance::new(group, rule, acceptors).outage(|peer| away.contains(&peer)).missing_acceptors();
             if missing > tolerated {
                 return Err(Error::NoQuorum {
                     what: format!("some names, before letting go of layout {}", layout.version),

@@ -31,8 +31,9 @@ impl Layouts {
         let voters = layout.voters();
         let acceptors = layout.register_owners_among(voters);
         let away = voters.iter().filter(|voter| absent.peers.contains(&voter.id)).count();
-        let missing =
-            FaultTolerance::new(voters, acceptors).outage(|it| absent.peers.contains(&it)).missing_acceptors();
+        let missing = FaultTolerance::new(voters, layout.voters_rule(), acceptors)
+            .outage(|it| absent.peers.contains(&it))
+            .missing_acceptors();
         let quorums = [
             (voters.len(), away, voters.len().saturating_sub(1) / 2),
             (acceptors, missing, tolerance::failures_borne(&layout, acceptors)),

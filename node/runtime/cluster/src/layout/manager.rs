@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort, call};
 use shoal_register::Decision;
-use shoal_types::{Error, Layout, LayoutId, MeshId, PeerId, RecoveryRecord, RegisterEntry, RegisterKey, Result, wire};
+use shoal_types::{Error, Layout, LayoutId, MeshId, PeerId, RecoveryRecord, RegisterEntry, RegisterKey, Result};
 
 use crate::common::disks::DiskCall;
 use crate::common::fault_injection::InjectedBug;
@@ -144,10 +144,6 @@ impl Actor for LayoutManager {
                 let _ = reply.send(started);
             }
             LayoutMsg::Linked { peer, theirs } => {
-                // Its handshake may have begun before the layout was in force.
-                if state.layout.as_ref().is_some_and(|layout| layout.has_balanced_group()) {
-                    state.layouts.unlink_if_legacy(peer);
-                }
                 state.belongs(peer, theirs);
                 if state.layouts.is_guest() && state.layout.is_none() && theirs.is_some() {
                     state.fetch(&myself, peer);
@@ -252,7 +248,7 @@ impl LayoutState {
         self.layouts.ports.rng.fill(&mut mesh);
         let info = self.layouts.info();
         let layout =
-            Layout::first(MeshId::for_new_mesh(mesh), member_of(&info), info.replicas.unwrap_or(Layout::REPLICAS));
+            Layout::first(MeshId::from_bytes(mesh), member_of(&info), info.replicas.unwrap_or(Layout::REPLICAS));
         tracing::info!(mesh = %layout.mesh.short(), "formed a mesh");
         self.adopt(Arc::new(layout), true).await
     }
@@ -279,7 +275,6 @@ impl LayoutState {
         self.open_fence(layout.id()).await?;
         tracing::info!(version = layout.version, members = layout.members.len(), joint = layout.is_joint(), "layout");
         self.layouts.publish_layout(Some(layout.clone()));
-        self.layouts.admit_releases_for(&layout);
         self.layouts.disks.set_layout_unstored(false);
         self.involved = layout.involves(self.layouts.me);
         if self.layout.replace(layout).is_none() {
@@ -501,7 +496,7 @@ impl Layouts {
     async fn decide(&self, current: &Layout, next: Layout) -> Result<Layout> {
         let groups = vec![current.voters().iter().map(|member| member.id).collect()];
         let acceptors = Acceptors { groups, layout: current.id() };
-        let value = wire::encode(&next)?;
+        let value = shoal_stored::encode(&next)?;
         let change = move |found: Option<&bytes::Bytes>| match found {
             None => Decision::Write(Some(value.clone())),
             Some(_) => Decision::Leave,
@@ -517,10 +512,6 @@ impl Layouts {
             )
             .await?;
         let bytes = outcome.value.ok_or_else(|| Error::bug("a layout was decided to be nothing"))?;
-        // A peer of an earlier build may have proposed it.
-        Layout::decode_kept(&bytes, current.replicas)
+        shoal_stored::decode(&bytes)
     }
 }
-
-#[deprecated(note = "use `LayoutState`")]
-pub type State = LayoutState;

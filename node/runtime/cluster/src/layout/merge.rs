@@ -5,7 +5,9 @@ use std::sync::Arc;
 use futures::{StreamExt, stream};
 use ractor::ActorRef;
 use shoal_ports::Store;
-use shoal_types::{Error, Layout, MeshId, PeerId, PeerInfo, RegisterKind, RegisterSpan, Request, Response, Result};
+use shoal_types::{
+    Error, Layout, MeshId, PeerId, PeerInfo, PlacementRule, RegisterKind, RegisterSpan, Request, Response, Result,
+};
 
 use crate::common::member_table::MemberTable;
 use crate::common::shutdown::StopReason;
@@ -58,9 +60,9 @@ pub struct ForeignCluster {
 impl LayoutState {
     /// Whether to form a mesh instead of waiting to be added. Without other peers that
     /// is at once; otherwise the smallest id does so, and the rest only after a while.
-    /// A guest forms none.
+    /// A guest forms none, and neither does a peer whose mesh may still run an earlier release.
     pub(super) fn may_form(&self) -> bool {
-        if self.layouts.is_guest() {
+        if self.layouts.is_guest() || self.layouts.ports.transport.earlier_release_at().is_some() {
             return false;
         }
         let looked = self.layouts.ports.clock.now().saturating_sub(self.started);
@@ -212,7 +214,6 @@ impl LayoutState {
         self.started = self.layouts.ports.clock.now();
         self.layouts.set_foreign_cluster(None);
         self.layouts.publish_layout(None);
-        self.layouts.ports.transport.refuse_legacy_peers(false);
         self.foreign.clear();
         let linked = |members: &MemberTable| {
             let linked = members.entries.iter().filter(|(_, entry)| entry.linked);
@@ -263,7 +264,7 @@ impl LayoutState {
             return self.give_up(&ours).await;
         }
         if !ours.is_joint() {
-            let next = ours.enter_joint(vec![member_of(&self.layouts.info())]);
+            let next = ours.enter_joint(vec![member_of(&self.layouts.info())]).with_rule(PlacementRule::Legacy);
             self.propose(myself, ours, next);
         }
         Ok(())

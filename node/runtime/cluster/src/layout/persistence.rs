@@ -1,9 +1,7 @@
 //! Stores the layout on disk.
 
-use std::collections::BTreeSet;
-
 use shoal_ports::Store;
-use shoal_types::{Error, Layout, MeshId, PeerId, RecoveryRecord, Result, wire};
+use shoal_types::{Error, Layout, MeshId, PeerId, RecoveryRecord, Result};
 
 use crate::common::given_up;
 use crate::consensus::witness_note::WitnessNote;
@@ -12,7 +10,7 @@ use crate::layout::merge::keeps_nothing;
 /// The note with the layout; empty if the mesh was given up.
 const NOTE: &str = "layout";
 
-/// The note with the latest recovery.
+/// The note with the latest recovery. It counts for nothing if it is empty, or gives no member up.
 const RECOVERY_NOTE: &str = "recovery";
 
 /// The note with the recovery before the latest, which [`forget_recovery`] returns to.
@@ -20,11 +18,11 @@ const EARLIER_RECOVERY_NOTE: &str = "earlier-recovery";
 
 pub(super) fn read(store: &dyn Store) -> Result<Option<Layout>> {
     let note = store.note_get(NOTE)?.filter(|note| !note.is_empty());
-    note.map(|note| wire::decode(&note)).transpose()
+    note.map(|note| shoal_stored::decode(&note)).transpose()
 }
 
 pub(super) fn write(store: &dyn Store, layout: &Layout) -> Result<()> {
-    store.note_put(NOTE, &wire::encode(layout)?)
+    store.note_put(NOTE, &shoal_stored::encode(layout)?)
 }
 
 pub(super) fn forget(store: &dyn Store) -> Result<()> {
@@ -32,7 +30,8 @@ pub(super) fn forget(store: &dyn Store) -> Result<()> {
 }
 
 pub(super) fn read_recovery(store: &dyn Store) -> Result<Option<RecoveryRecord>> {
-    let record: Option<RecoveryRecord> = store.note_get(RECOVERY_NOTE)?.map(|note| wire::decode(&note)).transpose()?;
+    let note = store.note_get(RECOVERY_NOTE)?.filter(|note| !note.is_empty());
+    let record: Option<RecoveryRecord> = note.map(|note| shoal_stored::decode(&note)).transpose()?;
     Ok(record.filter(|record| !record.given_up.is_empty()))
 }
 
@@ -40,9 +39,9 @@ pub(super) fn write_recovery(store: &dyn Store, me: PeerId, record: &RecoveryRec
     if let Some(earlier) = read_recovery(store)?
         && excluding_recovery(store, me)?.is_none()
     {
-        store.note_put(EARLIER_RECOVERY_NOTE, &wire::encode(&earlier)?)?;
+        store.note_put(EARLIER_RECOVERY_NOTE, &shoal_stored::encode(&earlier)?)?;
     }
-    store.note_put(RECOVERY_NOTE, &wire::encode(record)?)
+    store.note_put(RECOVERY_NOTE, &shoal_stored::encode(record)?)
 }
 
 /// Returns the recovery that has given the peer `me` up, or that has frozen it without counting it as a survivor.
@@ -60,35 +59,25 @@ pub fn excluding_recovery(store: &dyn Store, me: PeerId) -> Result<Option<Recove
 /// # Errors
 /// Those of the store.
 pub fn forget_recovery(store: &dyn Store, me: PeerId) -> Result<()> {
-    let Some(record) = excluding_recovery(store, me)? else { return Ok(()) };
-    if let Some(earlier) = store.note_get(EARLIER_RECOVERY_NOTE)? {
-        return store.note_put(RECOVERY_NOTE, &earlier);
+    if excluding_recovery(store, me)?.is_none() {
+        return Ok(());
     }
-    // A note cannot be removed, and 0.5.0 cannot read an empty one. This record has no effect in any release.
-    let void = RecoveryRecord { layout: Layout { version: 1, ..record.layout }, given_up: BTreeSet::new() };
-    store.note_put(RECOVERY_NOTE, &wire::encode(&void)?)
+    store.note_put(RECOVERY_NOTE, &store.note_get(EARLIER_RECOVERY_NOTE)?.unwrap_or_default())
 }
 
 /// Prepares the remembered layout for a start with `wanted` copies of each chunk, if a
-/// number is given. Layouts of builds that did not store the number get `former`. A
-/// mesh of this peer alone without data may change its number: it is forgotten, and a
+/// number is given. A mesh of this peer alone without data may change its number: it is forgotten, and a
 /// new one formed. Waits for the disk.
 ///
 /// # Errors
 /// Those of the store, [`Error::OtherReplicas`] if the mesh has another number, and
 /// [`Error::Invalid`] if a recovery has given this peer up, or it has forgotten its promises.
-pub fn ready_layout(store: &dyn Store, me: PeerId, former: u32, wanted: Option<u32>) -> Result<()> {
+pub fn ready_layout(store: &dyn Store, me: PeerId, wanted: Option<u32>) -> Result<()> {
     if read_recovery(store)?.is_some_and(|record| record.given_up.contains(&me)) {
         return Err(given_up::refusal(me));
     }
     WitnessNote::read(store, me)?;
-    let Some(note) = store.note_get(NOTE)?.filter(|note| !note.is_empty()) else {
-        return Ok(());
-    };
-    let layout = Layout::decode_kept(&note, former)?;
-    if Layout::is_former(&note) {
-        write(store, &layout)?;
-    }
+    let Some(layout) = read(store)? else { return Ok(()) };
     match wanted.filter(|wanted| *wanted != layout.replicas) {
         None => Ok(()),
         Some(_) if layout.everyone() == [me] && keeps_nothing(store)? => forget(store),
@@ -175,7 +164,7 @@ mod tests {
                     forget_recovery(&store, me).unwrap();
                     assert_eq!(read_recovery(&store).unwrap(), own);
                 }
-                ready_layout(&store, me, 2, None).unwrap();
+                ready_layout(&store, me, None).unwrap();
             }
         }
     }
@@ -200,33 +189,18 @@ mod tests {
     }
 
     #[test]
-    fn a_layout_of_a_build_before_becomes_one_of_the_number_that_was_kept_beside_it() {
-        let (store, me) = (Kept::default(), info(1).id);
-        ready_layout(&store, me, 2, Some(5)).unwrap();
-        assert_eq!(read(&store).unwrap(), None);
-        let frame = wire::encode(&layout()).unwrap();
-        store.note_put(NOTE, &frame[..frame.len() - 1]).unwrap();
-        assert!(read(&store).is_err());
-        ready_layout(&store, me, 2, None).unwrap();
-        assert_eq!(read(&store).unwrap(), Some(layout()));
-        // From then on it is in there.
-        ready_layout(&store, me, 3, Some(2)).unwrap();
-        assert_eq!(read(&store).unwrap(), Some(layout()));
-    }
-
-    #[test]
     fn a_mesh_has_another_number_only_where_it_is_one_peer_that_keeps_nothing() {
         let (store, me) = (Kept::default(), info(1).id);
         let other = Err(Error::OtherReplicas { mesh: layout().mesh, theirs: 2, wanted: 3 });
         let two = layout().enter_joint(vec![member_of(&info(1)), member_of(&info(2))]);
         write(&store, &two.leave_joint()).unwrap();
-        assert_eq!(ready_layout(&store, me, 2, Some(3)), other);
+        assert_eq!(ready_layout(&store, me, Some(3)), other);
         write(&store, &layout()).unwrap();
         store.chunk_put(ChunkId::of(b"x"), b"x").unwrap();
-        assert_eq!(ready_layout(&store, me, 2, Some(3)), other);
+        assert_eq!(ready_layout(&store, me, Some(3)), other);
         assert_eq!(read(&store).unwrap(), Some(layout()));
         store.chunk_delete(ChunkId::of(b"x")).unwrap();
-        ready_layout(&store, me, 2, Some(3)).unwrap();
+        ready_layout(&store, me, Some(3)).unwrap();
         assert_eq!(read(&store).unwrap(), None);
     }
 }

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use shoal_placement::{FaultTolerance, needs_balancing};
-use shoal_types::{Health, Layout, Member, PlacementRule, Result};
+use shoal_types::{Health, Member, PlacementRule, Result};
 
 use crate::layout::Layouts;
 use crate::layout::tolerance::holders;
-use crate::membership::role::member_of;
 
 /// The placement rule of a mesh, and the failures that it tolerates when all of its members are alive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,8 +33,6 @@ pub struct PlacementReport {
     pub critical_zones: Vec<String>,
     /// A zone with at least half of all members. While it is away, no member can be added or removed.
     pub majority_zone: Option<String>,
-    /// The names of the peers whose release knows only the legacy rule.
-    pub legacy_peers: Vec<String>,
     /// Whether the members that are alive now hold a quorum of every name.
     pub names_have_quorum: bool,
 }
@@ -50,11 +47,11 @@ impl Layouts {
         let rule = self.chosen_rule(&layout);
         let acceptors = layout.register_owners();
         let groups = layout.tolerances();
-        let balanced = |group| FaultTolerance::under(PlacementRule::Balanced, group, acceptors).zone_failures();
+        let balanced = |group| FaultTolerance::new(group, PlacementRule::Balanced, acceptors).zone_failures();
         let critical_zones: BTreeSet<&str> = groups.iter().flat_map(FaultTolerance::critical_zones).collect();
         Ok(PlacementReport {
             rule,
-            in_force: layout.groups().all(|it| PlacementRule::of(it) == rule || !needs_balancing(it, acceptors)),
+            in_force: layout.groups_with_rules().all(|(group, own)| own == rule || !needs_balancing(group, acceptors)),
             members: holders(&layout.members),
             zones: groups.first().map_or(0, FaultTolerance::zones),
             acceptors: layout.register_owners_among(&layout.members),
@@ -63,7 +60,6 @@ impl Layouts {
             zone_failures_if_balanced: layout.groups().map(balanced).min().unwrap_or(0),
             critical_zones: critical_zones.into_iter().map(str::to_owned).collect(),
             majority_zone: majority_zone(&layout.members),
-            legacy_peers: self.legacy_peers(&layout).iter().map(|peer| peer.name.clone()).collect(),
             names_have_quorum: self.names_have_quorum(),
         })
     }
@@ -75,25 +71,6 @@ impl Layouts {
             let is_away =
                 |peer| peer != self.me && table.entries.get(&peer).is_none_or(|it| it.health != Health::Alive);
             layout.tolerances().iter().all(|group| group.outage(is_away).is_tolerated())
-        })
-    }
-
-    /// Returns a notice if a peer's release keeps the balanced rule from taking effect, or keeps that peer out.
-    pub fn legacy_peer_notice(&self, layout: &Layout) -> Option<String> {
-        let mut peers = self.legacy_peers(layout);
-        peers.retain(|peer| !peer.is_guest());
-        let peer = peers.first().filter(|_| self.chosen_rule(layout) == PlacementRule::Balanced)?;
-        let newcomers = peers.iter().filter(|peer| layout.member(peer.id).is_none()).map(|peer| member_of(peer));
-        let members: Vec<Member> = layout.members.iter().cloned().chain(newcomers).collect();
-        let consequence = match layout.involves(peer.id) && !layout.has_balanced_group() {
-            true => "the mesh does not tolerate the loss of a zone",
-            false => "it cannot take part",
-        };
-        needs_balancing(&members, layout.register_owners()).then(|| {
-            format!(
-                "{} runs release {}, which does not know balanced placement: {consequence} until it is upgraded",
-                peer.name, peer.version
-            )
         })
     }
 }

@@ -14,7 +14,6 @@ use self::exceptions::Exceptions;
 use crate::common::config::PeerConfig;
 use crate::common::member_table::{MemberEntry, MemberTable};
 use crate::layout::merge::ClusterInfo;
-use crate::layout::placement_rule::is_legacy_peer;
 use crate::membership::role::{is_outdated, member_of};
 
 /// How long a newcomer must be there before it is added: many that come at once need
@@ -108,7 +107,9 @@ impl<'a> PlannerInput<'a> {
         let wanted = Some(self.wanted(true)).filter(is_safe);
         // Members that leave stay until there is another to take over.
         let wanted = wanted.or_else(|| Some(self.wanted(false)).filter(is_safe))?;
-        (wanted != self.layout.members).then(|| self.layout.amend_joint(wanted))
+        let rule = self.rule_for(&wanted);
+        (wanted != self.layout.members || rule != self.layout.rule)
+            .then(|| self.layout.amend_joint(wanted).with_rule(rule))
     }
 
     /// The members of the next layout, by id. With `go`, those that leave are left out.
@@ -125,7 +126,6 @@ impl<'a> PlannerInput<'a> {
         let newcomers = self.newcomers(exceptions).filter(|(_, moment)| *moment <= self.now);
         wanted.extend(newcomers.map(|(info, _)| member_of(info)));
         wanted.sort_by_key(|member| member.id);
-        self.apply_rule(&mut wanted);
         wanted
     }
 
@@ -165,16 +165,6 @@ impl<'a> PlannerInput<'a> {
 
     /// Peers to be added, each with the time from which it is.
     fn newcomers(&self, exceptions: &Exceptions) -> impl Iterator<Item = (&'a PeerInfo, Duration)> {
-        let mut applicants: Vec<_> = self.applicants(exceptions).collect();
-        let infos = applicants.iter().map(|(info, _)| *info);
-        if infos.clone().any(is_legacy_peer) && self.refuses_legacy_peers(infos) {
-            applicants.retain(|(info, _)| !is_legacy_peer(info));
-        }
-        applicants.into_iter()
-    }
-
-    /// The same, whatever their release.
-    fn applicants(&self, exceptions: &Exceptions) -> impl Iterator<Item = (&'a PeerInfo, Duration)> {
         exceptions.peers().filter(|peer| self.layout.member(*peer).is_none()).filter_map(|peer| {
             let entry = self.members.entries.get(&peer)?;
             let is_there = entry.is_live() && entry.health == Health::Alive;
@@ -237,7 +227,7 @@ mod tests {
     /// A settled layout of the peers 1 to `size`.
     fn layout(size: u8, replicas: u32) -> Layout {
         let members = (1..=size).map(|n| member_of(&info(n))).collect();
-        Layout { mesh: MeshId::from_bytes([0; 16]), version: 4, members, previous: None, replicas }
+        Layout::settled(MeshId::from_bytes([0; 16]), 4, members, replicas)
     }
 
     fn check(others: &[(u8, Health)], now_s: u64, expected: Option<&[u8]>) {
@@ -340,13 +330,7 @@ mod tests {
             (info(n).id, entry)
         };
         let other = |n: u8, health| (info(n).id, entry(n, health, Duration::ZERO));
-        let layout = Layout {
-            mesh: MeshId::from_bytes([0; 16]),
-            version: 4,
-            members: (1..=3u8).map(|n| member_of(&info(n))).collect(),
-            previous: None,
-            replicas: 3,
-        };
+        let layout = layout(3, 3);
         let me = PeerInfo { leaves: true, revision: 1, ..info(1) };
         let next = |me: &PeerInfo, others: [(PeerId, MemberEntry); 2], now_s| {
             let members = MemberTable { entries: others.into_iter().collect(), ..MemberTable::default() };
@@ -424,15 +408,11 @@ mod tests {
     fn plan_zones(
         (size, present): (u8, PlacementRule),
         peers: u8,
-        legacy_peer: Option<u8>,
         chosen_rule: PlacementRule,
     ) -> Option<(usize, PlacementRule)> {
-        let zoned = |n: u8| {
-            let version = if Some(n) == legacy_peer { "0.5.0" } else { "0.6.0" };
-            PeerInfo { zone: (n % 3).to_string(), version: version.into(), ..info(n) }
-        };
-        let mut layout = Layout { members: (1..=size).map(|n| member_of(&zoned(n))).collect(), ..layout(0, 3) };
-        present.apply_to(&mut layout.members);
+        let zoned = |n: u8| PeerInfo { zone: (n % 3).to_string(), ..info(n) };
+        let members = (1..=size).map(|n| member_of(&zoned(n))).collect();
+        let layout = Layout { members, rule: present, ..layout(0, 3) };
         let live = |n| MemberEntry { info: Some(zoned(n).into()), ..entry(n, Health::Alive, Duration::ZERO) };
         let entries = (2..=peers).map(|n| (info(n).id, live(n))).collect();
         let view = PlannerInput {
@@ -449,28 +429,18 @@ mod tests {
         };
         let next = view.next();
         assert_eq!(NextChange::after(None, &view).is_due(view.now), next.is_some());
-        next.map(|next| (next.members.len(), PlacementRule::of(&next.members)))
+        next.map(|next| (next.members.len(), next.rule))
     }
 
     #[test]
     fn the_chosen_rule_takes_effect_where_it_makes_a_difference() {
         use PlacementRule::{Balanced, Legacy};
-        assert_eq!(plan_zones((6, Legacy), 6, None, Balanced), None);
-        assert_eq!(plan_zones((6, Legacy), 7, None, Balanced), Some((7, Balanced)));
-        assert_eq!(plan_zones((6, Legacy), 7, None, Legacy), Some((7, Legacy)));
-        assert_eq!(plan_zones((9, Legacy), 9, None, Balanced), Some((9, Balanced)));
-        assert_eq!(plan_zones((9, Balanced), 9, None, Balanced), None);
-        assert_eq!(plan_zones((9, Balanced), 9, None, Legacy), Some((9, Legacy)));
-    }
-
-    #[test]
-    fn an_earlier_release_never_shares_a_layout_with_the_balanced_rule() {
-        use PlacementRule::{Balanced, Legacy};
-        assert_eq!(plan_zones((5, Legacy), 6, Some(6), Balanced), Some((6, Legacy)));
-        assert_eq!(plan_zones((6, Legacy), 7, Some(7), Balanced), None);
-        assert_eq!(plan_zones((6, Legacy), 7, Some(2), Balanced), Some((7, Legacy)));
-        assert_eq!(plan_zones((9, Legacy), 9, Some(2), Balanced), None);
-        assert_eq!(plan_zones((9, Balanced), 10, Some(10), Balanced), None);
+        assert_eq!(plan_zones((6, Legacy), 6, Balanced), None);
+        assert_eq!(plan_zones((6, Legacy), 7, Balanced), Some((7, Balanced)));
+        assert_eq!(plan_zones((6, Legacy), 7, Legacy), Some((7, Legacy)));
+        assert_eq!(plan_zones((9, Legacy), 9, Balanced), Some((9, Balanced)));
+        assert_eq!(plan_zones((9, Balanced), 9, Balanced), None);
+        assert_eq!(plan_zones((9, Balanced), 9, Legacy), Some((9, Legacy)));
     }
 
     #[test]
@@ -483,11 +453,9 @@ mod tests {
     #[test]
     fn the_smallest_live_members_come_first() {
         let layout = Layout {
-            mesh: MeshId::from_bytes([0; 16]),
-            version: 4,
             members: [1u8, 3, 5].iter().map(|n| member_of(&info(*n))).collect(),
             previous: Some([2u8, 3, 4].iter().map(|n| member_of(&info(*n))).collect()),
-            replicas: 3,
+            ..layout(0, 3)
         };
         let health = |n| if n == 3 { Health::Dead } else { Health::Alive };
         let entries = (1..=5).map(|n| (info(n).id, entry(n, health(n), Duration::ZERO))).collect();

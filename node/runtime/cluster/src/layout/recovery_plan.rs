@@ -88,7 +88,7 @@ impl RecoveryPlan {
     /// Estimates from the placement alone. In a joint layout the old acceptors count, since the new ones may not have
     /// a name yet. Takes some 50 ms.
     pub fn names_at_risk(&self) -> NamesAtRisk {
-        let group = AcceptorGroup::new(self.base.voters(), self.base.register_owners());
+        let group = AcceptorGroup::new(self.base.voters(), self.base.voters_rule(), self.base.register_owners());
         let mut lost = 0;
         let mut outdated = 0;
         for sample in 0..SAMPLED_NAMES {
@@ -110,7 +110,8 @@ fn has_quorum(layout: &Layout, is_lost: impl Fn(PeerId) -> bool) -> bool {
     let voters = layout.voters();
     let acceptors = layout.register_owners_among(voters);
     let alive = voters.iter().filter(|member| !is_lost(member.id)).count();
-    alive > voters.len() / 2 && FaultTolerance::new(voters, acceptors).outage(is_lost).is_tolerated()
+    alive > voters.len() / 2
+        && FaultTolerance::new(voters, layout.voters_rule(), acceptors).outage(is_lost).is_tolerated()
 }
 
 fn require_gone(member: &Member, survivors: &[&Survivor]) -> Result<()> {
@@ -154,7 +155,7 @@ fn layout_of(base: &Layout, survivors: &[&Survivor], version: Option<u64>) -> Re
         let hint = "give one a weight, and run the command again: shoal weight 100 MEMBER --no-wait";
         return Err(Error::invalid("no survivor has a weight, so none could hold data", hint));
     }
-    Ok(Layout { mesh: base.mesh, version, members, previous: None, replicas: base.replicas })
+    Ok(Layout { default_rule: base.default_rule, ..Layout::settled(base.mesh, version, members, base.replicas) })
 }
 
 #[cfg(test)]
@@ -167,7 +168,7 @@ mod tests {
 
     fn layout(count: u8) -> Layout {
         let members = (1..=count).map(|n| Member { since: 1, weight: 100, ..member_of(&info(n)) }).collect();
-        Layout { mesh: MeshId::from_bytes([1; 16]), version: 7, members, previous: None, replicas: 3 }
+        Layout::settled(MeshId::from_bytes([1; 16]), 7, members, 3)
     }
 
     /// The first `alive` members answer.

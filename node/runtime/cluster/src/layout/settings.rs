@@ -8,11 +8,10 @@ use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use shoal_ports::Store;
-use shoal_types::{Error, Layout, MeshId, MeshSettings, PeerId, PeerInfo, Request, Response, Result, wire};
+use shoal_types::{Error, Layout, MeshId, MeshSettings, PeerId, Request, Response, Result};
 
 use crate::common::ServiceFuture;
 use crate::common::node::Node;
-use crate::common::release::Release;
 use crate::layout::Layouts;
 use crate::layout::manager::LayoutMsg;
 
@@ -23,11 +22,7 @@ const NOTE: &str = "settings";
 const ASKED_AT_ONCE: usize = 32;
 
 pub(super) fn read(store: &dyn Store) -> Result<Option<MeshSettings>> {
-    store.note_get(NOTE)?.map(|note| wire::decode(&note)).transpose()
-}
-
-fn is_earlier(info: &PeerInfo) -> bool {
-    Release::MESH_SETTINGS.is_lacking_at(info)
+    store.note_get(NOTE)?.map(|note| shoal_stored::decode(&note)).transpose()
 }
 
 impl Node {
@@ -43,7 +38,7 @@ impl Layouts {
     pub fn latest_settings(&self) -> ServiceFuture<'_, Result<MeshSettings>> {
         Box::pin(async move {
             let mesh = self.require_layout()?.mesh;
-            self.exchange_settings(mesh, self.peers_with_settings()).await;
+            self.exchange_settings(mesh, self.live_peers()).await;
             Ok(self.settings_of(mesh))
         })
     }
@@ -51,7 +46,7 @@ impl Layouts {
     /// Sets the repair delay, the rate of repair between sites, or both, on all live peers.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for a bad value, or beside a member of an earlier release; [`Error::NoQuorum`] without
+    /// [`Error::Invalid`] for a bad value; [`Error::NoQuorum`] without
     /// a majority of the voters. If that is lost midway, the change may take effect all the same.
     pub fn change_settings(
         &self,
@@ -60,12 +55,6 @@ impl Layouts {
     ) -> ServiceFuture<'_, Result<MeshSettings>> {
         Box::pin(async move {
             let layout = self.require_layout()?;
-            let given = [(repair_delay_s, "a repair delay"), (site_repair_rate, "a repair rate")];
-            let limit = given.into_iter().find(|(value, _)| value.is_some_and(|value| value > 0));
-            if let Some((info, (_, limit))) = self.earlier_member(&layout).zip(limit) {
-                let what = format!("{} runs release {}, which would ignore {limit}", info.name, info.version);
-                return Err(Error::invalid(what, "upgrade that peer first"));
-            }
             self.exchange_with_majority(&layout).await?;
             let mut settings = self.settings_of(layout.mesh);
             if let Some(seconds) = repair_delay_s {
@@ -91,7 +80,7 @@ impl Layouts {
         })
     }
 
-    /// Sets [`MeshSettings::peer_repair_rate`] on all live peers. Those of earlier releases pass it on, and ignore it.
+    /// Sets [`MeshSettings::peer_repair_rate`] on all live peers.
     pub fn set_peer_repair_rate(&self, bytes_per_second: u64) -> ServiceFuture<'_, Result<MeshSettings>> {
         Box::pin(async move {
             let layout = self.require_layout()?;
@@ -99,14 +88,6 @@ impl Layouts {
             self.learn_settings(self.settings_of(layout.mesh).with_peer_repair_rate(bytes_per_second)?).await?;
             self.exchange_with_majority(&layout).await?;
             Ok(self.settings_of(layout.mesh))
-        })
-    }
-
-    /// A member whose release knows no settings, and removes any dead member after a minute.
-    pub fn earlier_member(&self, layout: &Layout) -> Option<Arc<PeerInfo>> {
-        self.members.look(|table| {
-            let mut infos = table.beside(&layout.members).filter_map(|(_, entry)| entry?.info.clone());
-            infos.find(|info| is_earlier(info))
         })
     }
 
@@ -118,7 +99,7 @@ impl Layouts {
         }
         let _turn = self.settings_lock.lock().await;
         if theirs > self.settings_of(mesh) {
-            let (store, note) = (self.ports.store.clone(), wire::encode(&theirs)?);
+            let (store, note) = (self.ports.store.clone(), shoal_stored::encode(&theirs)?);
             self.blocking(move || store.note_put(NOTE, &note)).await?;
             let (repair_delay_s, site_repair_rate) = (theirs.repair_delay().as_secs(), theirs.site_repair_rate());
             tracing::info!(repair_delay_s, site_repair_rate, "settings changed");
@@ -140,7 +121,7 @@ impl Layouts {
         if self.settings_of(mesh) == MeshSettings::initial(mesh) {
             return;
         }
-        let peers = self.peers_with_settings();
+        let peers = self.live_peers();
         let Some(at) = self.random().checked_rem(peers.len() as u64) else { return };
         let (layouts, peer) = (self.clone(), peers[at as usize]);
         self.spawn("settings gossip", async move {
@@ -148,15 +129,13 @@ impl Layouts {
         });
     }
 
-    fn peers_with_settings(&self) -> Vec<PeerId> {
-        self.members.look(|table| {
-            let current = table.live().filter(|(_, entry)| entry.info.as_ref().is_some_and(|info| !is_earlier(info)));
-            current.map(|(peer, _)| peer).collect()
-        })
+    fn live_peers(&self) -> Vec<PeerId> {
+        self.members
+            .look(|table| table.live().filter(|(_, entry)| entry.info.is_some()).map(|(peer, _)| peer).collect())
     }
 
     pub(super) async fn exchange_with_majority(&self, layout: &Layout) -> Result<()> {
-        let knowing = self.exchange_settings(layout.mesh, self.peers_with_settings()).await;
+        let knowing = self.exchange_settings(layout.mesh, self.live_peers()).await;
         let voters = layout.voters();
         let answered = voters.iter().filter(|voter| voter.id == self.me || knowing.contains(&voter.id)).count();
         let (answered, needed) = (answered as u32, voters.len() as u32 / 2 + 1);

@@ -36,7 +36,7 @@ mod tests {
     fn the_fewest_holders_bear_as_much_and_one_less_does_not() {
         for (replicas, size) in (1..=7u32).flat_map(|replicas| (1..=20u8).map(move |size| (replicas, size))) {
             let members = (1..=size).map(|n| member_of(&info(n))).collect();
-            let layout = Layout { mesh: MeshId::from_bytes([1; 16]), version: 1, members, previous: None, replicas };
+            let layout = Layout::settled(MeshId::from_bytes([1; 16]), 1, members, replicas);
             let borne =
                 |holders: usize| (failures_borne(&layout, holders), holders.min(replicas as usize), holders >= 3);
             let fewest = holders_min(&layout);

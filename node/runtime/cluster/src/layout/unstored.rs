@@ -21,7 +21,6 @@ impl LayoutState {
                     tracing::warn!(%error, version = layout.version, "following a layout that cannot be stored");
                     self.layouts.disks.set_layout_unstored(true);
                     self.layouts.publish_layout(Some(layout.clone()));
-                    self.layouts.admit_releases_for(&layout);
                 }
                 Ok(())
             }

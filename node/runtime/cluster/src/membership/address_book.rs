@@ -3,13 +3,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use shoal_types::{PeerId, PeerMap, Result, wire};
+use serde::{Deserialize, Serialize};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{PeerId, PeerMap, Result};
 
 /// Peers whose addresses are remembered.
 const PEERS_MAX: usize = 1_000;
 
 /// The shortest time between two writes of the note.
 const WRITE_EVERY: Duration = Duration::from_secs(5);
+
+/// The stored form of an [`AddressBook`].
+#[derive(Default, Serialize, Deserialize)]
+struct Addresses {
+    peers: BTreeMap<PeerId, Arc<[String]>>,
+}
+
+impl Stored for Addresses {
+    const KIND: Kind = Kind::Addresses;
+}
 
 /// The last addresses of other peers, for the next start.
 pub(super) struct AddressBook {
@@ -21,8 +33,7 @@ pub(super) struct AddressBook {
 impl AddressBook {
     /// Reads the note of the last run. An unreadable one is ignored.
     pub(super) fn of(note: Option<Bytes>) -> Self {
-        let peers: BTreeMap<PeerId, Arc<[String]>> =
-            note.and_then(|bytes| wire::decode(&bytes).ok()).unwrap_or_default();
+        let Addresses { peers } = note.and_then(|bytes| shoal_stored::decode(&bytes).ok()).unwrap_or_default();
         Self { peers: peers.into_iter().collect(), changed: false, written: None }
     }
 
@@ -68,8 +79,8 @@ impl AddressBook {
             return None;
         }
         self.written = Some(now);
-        // A list of pairs is encoded as a map is.
-        Some(wire::encode(&self.select(|_| true)))
+        let peers = self.peers.iter().map(|(peer, addresses)| (*peer, addresses.clone())).collect();
+        Some(shoal_stored::encode(&Addresses { peers }))
     }
 }
 

@@ -1,11 +1,23 @@
 //! Numbers the starts of a peer, so that a later one has a larger number.
 
+use serde::{Deserialize, Serialize};
 use shoal_membership::AHEAD_MS_MAX;
 use shoal_ports::{Clock, Store};
-use shoal_types::{Result, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::Result;
 
 /// The note with the last incarnation.
 const NOTE: &str = "incarnation";
+
+/// The content of that note.
+#[derive(Serialize, Deserialize)]
+struct Incarnation {
+    last: u64,
+}
+
+impl Stored for Incarnation {
+    const KIND: Kind = Kind::Incarnation;
+}
 
 /// The incarnation of a peer that starts: its wall clock in ms, but always later than
 /// the last one, even if the clock was set back. To be called once for each start,
@@ -17,7 +29,8 @@ const NOTE: &str = "incarnation";
 /// # Errors
 /// Those of the store.
 pub fn next_incarnation(store: &dyn Store, clock: &dyn Clock) -> Result<u64> {
-    let last = store.note_get(NOTE)?.map(|note| wire::decode::<u64>(&note)).transpose()?;
+    let last =
+        store.note_get(NOTE)?.map(|note| shoal_stored::decode(&note)).transpose()?.map(|Incarnation { last }| last);
     let now = clock.wall_ms();
     let believed = last.filter(|last| *last < now.saturating_add(AHEAD_MS_MAX));
     if let (Some(last), None) = (last, believed) {
@@ -38,7 +51,7 @@ pub fn has_started(store: &dyn Store) -> Result<bool> {
 
 /// Stores an incarnation that the peer has taken while running.
 pub(super) fn keep(store: &dyn Store, incarnation: u64) -> Result<()> {
-    store.note_put(NOTE, &wire::encode(&incarnation)?)
+    store.note_put(NOTE, &shoal_stored::encode(&Incarnation { last: incarnation })?)
 }
 
 #[cfg(test)]

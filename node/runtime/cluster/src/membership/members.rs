@@ -545,6 +545,3 @@ impl MembersState {
 fn is_later(info: &PeerInfo, than: &PeerInfo) -> bool {
     (info.incarnation, info.revision) > (than.incarnation, than.revision)
 }
-
-#[deprecated(note = "use `MembersState`")]
-pub type State = MembersState;

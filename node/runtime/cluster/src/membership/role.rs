@@ -5,7 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 use shoal_ports::Store;
-use shoal_types::{Error, Health, Layout, Member, PeerInfo, Result, RoleChange, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Error, Health, Layout, Member, PeerInfo, Result, RoleChange};
 
 use crate::common::shutdown::StopReason;
 use crate::membership::members::MembersMsg;
@@ -23,6 +24,10 @@ struct Role {
     revision: u64,
 }
 
+impl Stored for Role {
+    const KIND: Kind = Kind::Role;
+}
+
 impl Role {
     fn of(info: &PeerInfo) -> Self {
         let PeerInfo { name, zone, weight, leaves, revision, .. } = info.clone();
@@ -35,7 +40,7 @@ impl Role {
 /// # Errors
 /// Those of the store.
 pub fn remembered_name(store: &dyn Store) -> Result<Option<String>> {
-    let kept = store.note_get(NOTE)?.map(|note| wire::decode::<Role>(&note)).transpose()?;
+    let kept = store.note_get(NOTE)?.map(|note| shoal_stored::decode::<Role>(&note)).transpose()?;
     Ok(kept.map(|kept| kept.name))
 }
 
@@ -47,7 +52,7 @@ pub fn remembered_name(store: &dyn Store) -> Result<Option<String>> {
 /// Those of the store, and [`Error::Invalid`] for an impossible role.
 pub fn remembered_role(store: &dyn Store, configured: PeerInfo, given: &RoleChange) -> Result<PeerInfo> {
     given.check()?;
-    let kept = store.note_get(NOTE)?.map(|note| wire::decode::<Role>(&note)).transpose()?;
+    let kept = store.note_get(NOTE)?.map(|note| shoal_stored::decode::<Role>(&note)).transpose()?;
     let Some(kept) = kept else {
         let info = PeerInfo { revision: 1, ..given.apply(&configured) };
         keep(store, &info)?;
@@ -66,7 +71,7 @@ pub fn remembered_role(store: &dyn Store, configured: PeerInfo, given: &RoleChan
 }
 
 fn keep(store: &dyn Store, info: &PeerInfo) -> Result<()> {
-    store.note_put(NOTE, &wire::encode(&Role::of(info))?)
+    store.note_put(NOTE, &shoal_stored::encode(&Role::of(info))?)
 }
 
 impl Membership {
@@ -141,7 +146,7 @@ impl Membership {
 
 /// Whether a peer has changed since the layout was made.
 pub(crate) fn is_outdated(member: &Member, info: &PeerInfo) -> bool {
-    info.revision > member.role_revision()
+    info.revision > member.revision
         && (member.weight != info.weight || member.name != info.name || member.zone != info.zone)
 }
 

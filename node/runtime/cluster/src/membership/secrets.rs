@@ -11,6 +11,7 @@ use futures::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_membership::secrets::{is_known_by, learned, retired, rotated};
 use shoal_ports::Store;
+use shoal_stored::{Kind, Stored};
 use shoal_types::{Error, PeerId, Request, Response, Result, SecretText, Secrets, wire};
 
 use crate::common::ServiceFuture;
@@ -37,6 +38,10 @@ struct StoredSecrets {
     former: Vec<[u8; 8]>,
 }
 
+impl Stored for StoredSecrets {
+    const KIND: Kind = Kind::Secrets;
+}
+
 impl StoredSecrets {
     fn knows(&self, given: &SecretText) -> bool {
         self.secrets.admitting().any(|known| known == given) || self.former.contains(&mark(given))
@@ -50,7 +55,7 @@ fn mark(text: &SecretText) -> [u8; 8] {
 
 fn kept(store: &dyn Store) -> Result<Option<StoredSecrets>> {
     let note = store.note_get(NOTE)?.filter(|note| !note.is_empty());
-    note.map(|note| wire::decode::<StoredSecrets>(&note)).transpose()
+    note.map(|note| shoal_stored::decode::<StoredSecrets>(&note)).transpose()
 }
 
 /// The secrets with which a peer starts. The `given` one may be an old one that the
@@ -87,7 +92,7 @@ fn keep(store: &dyn Store, before: &Secrets, secrets: &Secrets) -> Result<()> {
         }
     }
     former.drain(..former.len().saturating_sub(FORMER_MAX));
-    store.note_put(NOTE, &wire::encode(&StoredSecrets { secrets: secrets.clone(), former })?)
+    store.note_put(NOTE, &shoal_stored::encode(&StoredSecrets { secrets: secrets.clone(), former })?)
 }
 
 impl Membership {

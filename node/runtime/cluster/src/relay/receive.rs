@@ -7,16 +7,12 @@ use shoal_types::{PeerId, wire};
 
 use super::Relays;
 use crate::common::lock;
-use crate::common::release::Release;
 
 impl Relays {
     /// Returns the event as the services are to see it, unless it was for the relay or concerns a link.
     pub fn receive(&self, event: Inbound) -> Option<Inbound> {
         match event {
-            Inbound::Up { peer, info } => {
-                let knows_relays = !Release::RELAYS.is_lacking_at(&info);
-                self.change(|routes, _| routes.link_up(peer, info, knows_relays));
-            }
+            Inbound::Up { peer, info } => self.change(|routes, _| routes.link_up(peer, info)),
             Inbound::Down { peer } => {
                 self.change(|routes, now| routes.link_down(peer, now));
                 let users = lock(&self.users).link_down(peer);

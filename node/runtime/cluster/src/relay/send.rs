@@ -97,8 +97,8 @@ impl Transport for Relays {
         self.direct.refusal_by(peer)
     }
 
-    fn refuse_legacy_peers(&self, refuses: bool) {
-        self.direct.refuse_legacy_peers(refuses);
+    fn earlier_release_at(&self) -> Option<String> {
+        self.direct.earlier_release_at()
     }
 
     fn stats(&self) -> TransportStats {

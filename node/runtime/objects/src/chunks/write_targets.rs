@@ -135,7 +135,7 @@ mod tests {
         };
         let members = (1..=peers).map(member).collect();
         let mesh = MeshId::from_bytes([1; 16]);
-        let layout = ClusterMap::new(Arc::new(Layout { mesh, version: 1, members, previous: None, replicas: 3 }));
+        let layout = ClusterMap::new(Arc::new(Layout::settled(mesh, 1, members, 3)));
         let chunk = ChunkId::of(b"chunk");
         let ranks = layout.owners_where(chunk, peers as usize, |_| true);
         (layout, chunk, ranks)

@@ -208,7 +208,7 @@ mod tests {
         let member =
             |id, weight| Member { id, name: String::new(), zone: String::new(), weight, revision: 0, since: 1 };
         let members = vec![member(PeerId::from_bytes([1; 32]), 100), member(services.me, 0)];
-        let layout = Layout { mesh: MeshId::from_bytes([1; 16]), version: 1, members, previous: None, replicas: 3 };
+        let layout = Layout::settled(MeshId::from_bytes([1; 16]), 1, members, 3);
         let layout = ClusterMap::new(Arc::new(layout));
         let all: BTreeSet<ChunkId> = (0..2 * rpc::HAS_MAX + 9).map(|n| ChunkId::of(&n.to_le_bytes())).collect();
         for chunk in &all {

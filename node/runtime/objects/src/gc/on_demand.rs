@@ -156,8 +156,7 @@ impl Gc {
         let Flow { writer, mut reader } =
             self.timeout("asking for a collection", self.config.timing.call, open).await?;
         writer.finish().await?;
-        let garbage = self.timeout("a collection", COLLECTION_TIME_MAX, rpc::first_frame(&mut reader, member)).await;
-        garbage.map_err(|error| if_too_old(member, error))
+        self.timeout("a collection", COLLECTION_TIME_MAX, rpc::first_frame(&mut reader, member)).await
     }
 
     fn collect_here(&self, is_dry_run: bool) -> ServiceFuture<'_, Result<Garbage>> {
@@ -225,10 +224,7 @@ impl Gc {
 
     /// The chunks here that are neither `held` nor listed by a register of any member.
     async fn unlisted(&self, layout: &ClusterMap, mut held: BTreeSet<u64>) -> Result<Vec<ChunkId>> {
-        let rescan = |member| async move {
-            let done = self.call(member, Request::RescanReferences(layout.id())).await;
-            done.map(drop).map_err(|error| if_too_old(member, error))
-        };
+        let rescan = |member| async move { self.call(member, Request::RescanReferences(layout.id())).await.map(drop) };
         stream::iter(layout.everyone()).map(rescan).buffer_unordered(ASKED_AT_ONCE).try_collect::<()>().await?;
         self.add_references(layout, &BTreeSet::new(), &mut held).await?;
         let (mut owned, mut beside, mut after) = (Vec::new(), Vec::new(), None);
@@ -283,7 +279,7 @@ impl Gc {
         let (mut all, mut after) = (Vec::new(), None);
         loop {
             let answer = self.call(peer, Request::ListHeldChunks { after }).await;
-            let Response::ReferencedChunks { chunks, next } = answer.map_err(|error| if_too_old(peer, error))? else {
+            let Response::ReferencedChunks { chunks, next } = answer? else {
                 return Err(self.unexpected("what it holds"));
             };
             all.extend(chunks);
@@ -334,15 +330,4 @@ impl Gc {
 
 fn is_full(disk: &DiskState) -> bool {
     matches!(disk, DiskState::Full { .. } | DiskState::FullForNames { .. })
-}
-
-/// A peer of an earlier release cannot decode the requests of a collection.
-fn if_too_old(peer: PeerId, error: Error) -> Error {
-    match error {
-        Error::BadFrame { .. } => Error::invalid(
-            format!("peer {} runs a release before 0.4.0, which does not tell what it is writing", peer.short()),
-            "upgrade it; until then the space of removed objects comes back within two hours",
-        ),
-        other => other,
-    }
 }

@@ -16,7 +16,7 @@ use shoal_cluster::layout::stability;
 use shoal_ports::Store;
 use shoal_types::{
     ChunkId, Error, LayoutId, NameValue, PeerId, ReferencesFrom, RegisterKind, RegisterPlace, RegisterSpan, Response,
-    Result, wire,
+    Result,
 };
 use tokio::sync::Mutex as AsyncMutex;
 
@@ -206,7 +206,7 @@ fn listed(store: &dyn Store, (kind, after): &Position) -> Result<(Vec<ChunkId>, 
     for entry in entries {
         let (place, value) = (entry.key.place(), entry.value.filter(|_| lists_chunks(*kind)));
         // An unreadable value may reference anything: then nothing is deleted.
-        let value: Option<NameValue> = value.map(|value| wire::decode(&value)).transpose()?;
+        let value: Option<NameValue> = value.map(|value| shoal_stored::decode(&value)).transpose()?;
         chunks.extend(value.iter().flat_map(NameValue::chunks).map(|chunk| chunk.id));
         if chunks.len() >= REFERENCES_PAGE {
             return Ok((chunks, Some((*kind, place))));
@@ -254,7 +254,7 @@ mod tests {
             reading: None,
         };
         let key = RegisterKey::Object(format!("b/{n:09}").parse().unwrap());
-        let value = Some(wire::encode(&NameValue::Object(manifest)).unwrap());
+        let value = Some(shoal_stored::encode(&NameValue::object(manifest)).unwrap());
         let entry = RegisterEntry { key, promised: Ballot::ZERO, accepted: Ballot::ZERO, value };
         store.register_put(&[entry.into()]).unwrap();
         id

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::durability::Durability;
-use shoal_cluster::common::release::Release;
 use shoal_cluster::common::{ServiceFuture, lock, rpc};
 use shoal_types::{
     ChunkId, ChunkRef, HashedChunk, Health, LayoutId, PeerId, ReferencesFrom, Request, Response, Result,
@@ -253,12 +252,7 @@ impl Gc {
             lock(&self.holders.0).missed.values_mut().for_each(|since| *since = now);
             return Err(self.not_ready("too many members are unreachable"));
         }
-        // An earlier release would keep its replicas, and its repair would bring them back.
-        let has_earlier_release = self.members.look(|table| {
-            let mut infos = table.live().filter_map(|(_, entry)| entry.info.as_ref());
-            infos.any(|info| Release::TEMPORARY_CHUNKS.is_lacking_at(info))
-        });
-        if has_earlier_release { Err(self.not_ready("a peer runs an earlier release")) } else { Ok(()) }
+        Ok(())
     }
 
     fn live_peers(&self) -> BTreeSet<PeerId> {

@@ -22,7 +22,6 @@ use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_cluster::common::release::Release;
 use shoal_cluster::consensus::register_scan::{self, RegisterCursor};
 use shoal_cluster::layout::stability;
 use shoal_register::merkle::leaf_of;
@@ -170,9 +169,7 @@ impl Metadata {
         if partner < self.me || differences.is_empty() {
             return Ok(Comparison { differences, found: Vec::new() });
         }
-        let info = self.members.look(|table| table.entries.get(&partner)?.info.clone());
         let before = match before {
-            _ if info.is_some_and(|info| Release::CURRENT_REGISTER_SUMS.is_lacking_at(&info)) => differences.clone(),
             Some(before) => before,
             None => {
                 self.ports.clock.sleep(self.config.timing.call).await;

@@ -13,7 +13,7 @@ use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
 use shoal_types::{
     BucketChange, BucketName, BucketSettings, Error, ObjectName, RegisterKey, RegisterKind, RegisterPlace,
-    RegisterSpan, Result, wire,
+    RegisterSpan, Result,
 };
 
 use crate::metadata::Metadata;
@@ -75,7 +75,7 @@ impl BucketCache {
 }
 
 fn decoded(value: Option<&Bytes>) -> Result<BucketSettings> {
-    value.map_or_else(|| Ok(BucketSettings::default()), |value| wire::decode(value))
+    value.map_or_else(|| Ok(BucketSettings::default()), |value| shoal_stored::decode(value))
 }
 
 impl Metadata {
@@ -119,7 +119,7 @@ impl Metadata {
             let key = RegisterKey::Bucket(bucket.clone());
             let outcome = self.propose(&key, ProposalStart::Preparing, |found| {
                 let changed = decoded(found).and_then(|settings| change.applied_to(settings).checked());
-                match changed.and_then(|settings| wire::encode(&settings)) {
+                match changed.and_then(|settings| shoal_stored::encode(&settings)) {
                     Ok(value) if found == Some(&value) => Decision::Leave,
                     Ok(value) => Decision::Write(Some(value)),
                     Err(error) => {

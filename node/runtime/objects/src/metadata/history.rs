@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use shoal_cluster::common::release::Release;
 use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
-use shoal_types::{Manifest, NameValue, ObjectName, PeerInfo, RegisterKey, RequestId, Result, StoredObject, wire};
+use shoal_types::{Attributes, Manifest, NameValue, ObjectName, RegisterKey, RequestId, Result, StoredObject};
 
 use crate::metadata::Metadata;
 use crate::metadata::names::{self, NameRecord};
@@ -43,7 +42,7 @@ impl Metadata {
 
     /// An old version with its attributes, unless it was deleted since it was listed.
     pub async fn read_version(&self, version: &NoncurrentVersion) -> Result<Option<StoredObject>> {
-        let value = self.quorum_read(&version.key()).await?.map(|value| wire::decode(&value)).transpose()?;
+        let value = self.quorum_read(&version.key()).await?.map(|value| shoal_stored::decode(&value)).transpose()?;
         let kept = value.and_then(NameValue::into_object);
         Ok(kept.map(|(manifest, attributes)| StoredObject { name: version.name.clone(), manifest, attributes }))
     }
@@ -54,17 +53,12 @@ impl Metadata {
         Ok(has_history.then(|| self.ports.clock.wall_ms()))
     }
 
-    /// Records a removal that has been made. If that fails, or a live peer would misread it, the history only lacks
-    /// the marker.
+    /// Records a removal that has been made. If that fails, the history only lacks the marker.
     pub(super) async fn archive_delete_marker(&self, name: &ObjectName, deleted_ms: u64) -> VersionId {
         let marker = version_id::delete_marker(deleted_ms);
         let id = VersionId::of(&marker);
-        let is_earlier = |info: &PeerInfo| Release::DELETE_MARKERS.is_lacking_at(info);
-        if self.members.look(|table| table.live().any(|(_, entry)| entry.info.as_deref().is_some_and(is_earlier))) {
-            return id;
-        }
         let archived = async {
-            let value = wire::encode(&NameValue::former(marker, deleted_ms))?;
+            let value = shoal_stored::encode(&NameValue::version(marker, Attributes::default(), deleted_ms))?;
             let key = RegisterKey::Version(name.clone(), versions::number(&value));
             self.propose(&key, ProposalStart::Preparing, |_| Decision::Write(Some(value.clone()))).await
         };
@@ -86,7 +80,11 @@ impl Metadata {
         let drawn = Some(RequestId::drawn(self.random()));
         let value = match object {
             Some(it) => names::put_by(&it.manifest, &it.attributes, before.appends.put_by_drawn(drawn, None))?,
-            None => names::gone_at(before.changed_ms().unwrap_or(0), &before.appends, drawn, None)?,
+            None => names::gone(
+                self.random(),
+                before.appends.put_by_drawn(drawn, None),
+                Some(before.changed_ms().unwrap_or(0)),
+            )?,
         };
         let mut change = |found: Option<&Bytes>| match NameRecord::of(found.cloned()) {
             Ok(there) if there.is_by(drawn) => Decision::Leave,

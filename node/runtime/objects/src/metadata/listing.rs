@@ -13,7 +13,6 @@ use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedMemberBug;
-use shoal_cluster::common::release::Release;
 use shoal_placement::Owners;
 use shoal_types::{
     Ballot, BucketName, Error, LayoutId, ObjectEntry, PeerId, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan,
@@ -221,24 +220,15 @@ impl Metadata {
         // A listing has one of these futures for each member. Pinned here, the call's state is stored only once.
         let page = pin!(async {
             let request = match detail {
-                ScanDetail::WithoutContents if self.can_omit_contents(peer) => {
+                ScanDetail::WithoutContents if peer != self.me => {
                     return self.scan_without_contents(peer, layout, span, after, limit).await;
                 }
-                ScanDetail::Abridged if !self.is_of_earlier_release(peer) => {
-                    Request::ListNames { layout, span, after, limit }
-                }
-                ScanDetail::Whole | ScanDetail::WithoutContents | ScanDetail::Abridged => {
-                    Request::RegisterScan { layout, span, after, limit }
-                }
+                ScanDetail::Abridged => Request::ListNames { layout, span, after, limit },
+                ScanDetail::Whole | ScanDetail::WithoutContents => Request::RegisterScan { layout, span, after, limit },
             };
             self.call(peer, request).await
         });
         self.await_page(peer, page).await
-    }
-
-    fn can_omit_contents(&self, peer: PeerId) -> bool {
-        let info = self.members.look(|table| table.entries.get(&peer)?.info.clone());
-        peer != self.me && info.is_some_and(|info| !Release::SCANS_WITHOUT_CONTENTS.is_lacking_at(&info))
     }
 
     /// Objects whose name begins with `prefix`, in byte order, after `after`: at most

@@ -5,9 +5,10 @@ use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::consensus::proposer::{Acceptors, ProposalOptions, ProposalStart};
 use shoal_register::{Decision, Ending, Outcome};
+use shoal_stored::Kind;
 use shoal_types::{
     AppliedRequests, Attributes, BucketName, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterOp,
-    RequestId, Result, StoredObject, wire,
+    RequestId, Result, StoredObject,
 };
 
 use crate::metadata::conditional_write::{ConditionalWrite, PutCondition};
@@ -27,21 +28,19 @@ impl Metadata {
     /// Runs one operation on a register under the layout in force.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for a value that is too long. It is then sent to no acceptor.
+    /// [`Error::Invalid`] for a value that is too long, or that would replace one of a later release. It is then sent
+    /// to no acceptor.
     pub(crate) async fn propose(
         &self,
         key: &RegisterKey,
         begin: ProposalStart,
         mut change: impl FnMut(Option<&Bytes>) -> Decision + Send,
     ) -> Result<Outcome> {
-        let mut too_long = None;
+        let mut refusal = None;
         let bounded = |found: Option<&Bytes>| {
             let decision = change(found);
-            too_long = match &decision {
-                Decision::Write(Some(value)) if value.len() > RegisterOp::VALUE_BYTES_MAX => Some(value.len()),
-                Decision::Write(_) | Decision::Leave | Decision::Refuse => None,
-            };
-            if too_long.is_some() { Decision::Refuse } else { decision }
+            refusal = check_decision(key, found, &decision).err();
+            if refusal.is_some() { Decision::Refuse } else { decision }
         };
         let placed_by = key.placed_by().ok_or_else(|| Error::bug("a layout is decided by its members"))?;
         let present = || {
@@ -54,13 +53,7 @@ impl Metadata {
         let begin = if is_head && begin == ProposalStart::Racing { ProposalStart::Chained } else { begin };
         let proposing = ProposalOptions { begin, is_built_on };
         let outcome = self.consensus.propose(key.clone(), present()?, Some(&present), proposing, bounded).await?;
-        match too_long {
-            Some(bytes) if outcome.ending == Ending::Refused => Err(Error::invalid(
-                format!("'{key}' would be {bytes} bytes long, and {} is the most", RegisterOp::VALUE_BYTES_MAX),
-                "",
-            )),
-            Some(_) | None => Ok(outcome),
-        }
+        refusal.filter(|_| outcome.ending == Ending::Refused).map_or(Ok(outcome), Err)
     }
 
     pub(super) async fn read_value(&self, name: &ObjectName) -> Result<Option<Bytes>> {
@@ -146,7 +139,7 @@ impl Metadata {
         is_too_late: impl Fn() -> bool + Send + Sync,
     ) -> Result<WriteOutcome> {
         Manifest::check_chunks(written.chunks.len())?;
-        self.check_attributes(attributes)?;
+        attributes.check()?;
         if name.bucket() == BucketName::SYSTEM && SystemRecord::of(name).is_none() {
             return Err(Error::bug(format!("'{name}' is no listed kind of record")));
         }
@@ -202,6 +195,24 @@ fn is_built_on(before: Option<&Bytes>, value: Option<&Bytes>, now: Option<&Bytes
     now.ok()?.has(&value.ok()?, &before.ok()?)
 }
 
+/// Checks that a decision is one that this peer may carry out.
+fn check_decision(key: &RegisterKey, found: Option<&Bytes>, decision: &Decision) -> Result<()> {
+    // Reads and repairs pass a value on as it is.
+    let keeps_value =
+        matches!(decision, Decision::Leave) || matches!(decision, Decision::Write(new) if new.as_ref() == found);
+    if let Some(found) = found.filter(|_| !keeps_value) {
+        let kind = if matches!(key, RegisterKey::Bucket(_)) { Kind::BucketSettings } else { Kind::Name };
+        shoal_stored::check_version(kind, found)?;
+    }
+    match decision {
+        Decision::Write(Some(value)) if value.len() > RegisterOp::VALUE_BYTES_MAX => Err(Error::invalid(
+            format!("'{key}' would be {} bytes long, and {} is the most", value.len(), RegisterOp::VALUE_BYTES_MAX),
+            "",
+        )),
+        Decision::Write(_) | Decision::Leave | Decision::Refuse => Ok(()),
+    }
+}
+
 /// The manifest in a register's value; `None` if the name does not exist.
 pub(super) fn manifest(value: Option<&Bytes>) -> Result<Option<Manifest>> {
     Ok(NameRecord::of(value.cloned())?.manifest)
@@ -221,28 +232,19 @@ pub(crate) struct NameRecord {
 
 impl NameRecord {
     pub(super) fn of(value: Option<Bytes>) -> Result<Self> {
-        let (mut attributes, mut deleted_ms) = (Attributes::default(), None);
-        let (manifest, appends) = match value.as_deref().map(wire::decode::<NameValue>).transpose()? {
-            Some(NameValue::Object(manifest)) => (Some(manifest), AppliedRequests::default()),
-            Some(NameValue::Appended { manifest, appends }) => (Some(manifest), appends),
-            Some(NameValue::Told { manifest, reading, appends, .. }) => {
-                (Some(Manifest { reading: Some(reading), ..manifest }), appends)
+        let empty = Self::default();
+        let record = match value.as_deref().map(shoal_stored::decode).transpose()? {
+            Some(NameValue::Object { manifest, attributes, requests, replaced_ms: None }) => {
+                Self { manifest: Some(manifest), attributes: *attributes, appends: requests, ..empty }
             }
-            Some(NameValue::Live { live, appends }) => (Some(live.stand_in()), appends),
-            Some(NameValue::Described { manifest, reading, attributes: kept, appends, .. }) => {
-                attributes = *kept;
-                (Some(Manifest { reading, ..manifest }), appends)
+            Some(NameValue::Stream { live, requests }) => {
+                Self { manifest: Some(live.stand_in()), appends: requests, ..empty }
             }
-            Some(NameValue::TombstoneWithRequests { nonce, appends }) => {
-                deleted_ms = appends.contains(RequestId::drawn(nonce)).then_some(nonce);
-                (None, appends)
-            }
+            Some(NameValue::Tombstone { requests, deleted_ms, .. }) => Self { appends: requests, deleted_ms, ..empty },
             // Old versions have registers of their own.
-            Some(NameValue::Tombstone { .. } | NameValue::Noncurrent { .. }) | None => {
-                (None, AppliedRequests::default())
-            }
+            Some(NameValue::Object { replaced_ms: Some(_), .. }) | None => empty,
         };
-        Ok(Self { manifest, attributes, appends, deleted_ms, value })
+        Ok(Self { value, ..record })
     }
 
     /// The number under which it is archived.
@@ -328,8 +330,9 @@ pub(crate) struct EarlierWrite {
 }
 
 /// The record's value for an object that was put.
-pub(super) fn put_by(manifest: &Manifest, attributes: &Attributes, appends: AppliedRequests) -> Result<Bytes> {
-    wire::encode(&NameValue::described(manifest.clone(), attributes.clone(), appends, None))
+pub(super) fn put_by(manifest: &Manifest, attributes: &Attributes, requests: AppliedRequests) -> Result<Bytes> {
+    let (manifest, attributes) = (manifest.clone(), Box::new(attributes.clone()));
+    shoal_stored::encode(&NameValue::Object { manifest, attributes, requests, replaced_ms: None })
 }
 
 /// The error for a write or removal that has found this value.
@@ -375,22 +378,8 @@ pub(super) fn holds(condition: &PutCondition, found: Option<&Bytes>) -> bool {
 }
 
 /// The record's value for a removed name.
-pub(super) fn gone(nonce: u64, appends: AppliedRequests) -> Result<Bytes> {
-    wire::encode(&match appends.is_empty() {
-        true => NameValue::Tombstone { nonce },
-        false => NameValue::TombstoneWithRequests { nonce, appends },
-    })
-}
-
-/// The record's value for a name that was removed at this time. The nonce is the time, and an id of the same number
-/// says so: earlier releases read it as any other tombstone.
-pub(super) fn gone_at(
-    deleted_ms: u64,
-    before: &AppliedRequests,
-    drawn: Option<RequestId>,
-    request: Option<RequestId>,
-) -> Result<Bytes> {
-    gone(deleted_ms, before.put_by(Some(RequestId::drawn(deleted_ms))).put_by_drawn(drawn, request))
+pub(super) fn gone(nonce: u64, requests: AppliedRequests, deleted_ms: Option<u64>) -> Result<Bytes> {
+    shoal_stored::encode(&NameValue::Tombstone { nonce, requests, deleted_ms })
 }
 
 #[cfg(test)]

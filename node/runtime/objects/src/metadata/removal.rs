@@ -8,7 +8,7 @@ use shoal_register::{Decision, Ending};
 use shoal_types::{Error, ObjectName, Result};
 
 use crate::metadata::conditional_write::{ConditionalWrite, PutCondition};
-use crate::metadata::names::{NameRecord, begin_under, gone, gone_at, holds, refusal};
+use crate::metadata::names::{NameRecord, begin_under, gone, holds, refusal};
 use crate::metadata::version_id::VersionId;
 use crate::metadata::{Metadata, versions};
 
@@ -84,10 +84,7 @@ impl Metadata {
                     return Decision::Refuse;
                 }
                 deleted_ms = clock.map(|now_ms| there.next_ms(now_ms));
-                let value = match deleted_ms {
-                    Some(deleted_ms) => gone_at(deleted_ms, &there.appends, drawn, request),
-                    None => gone(nonce, there.appends.put_by_drawn(drawn, request)),
-                };
+                let value = gone(nonce, there.appends.put_by_drawn(drawn, request), deleted_ms);
                 value.map_or(Decision::Refuse, |value| Decision::Write(Some(value)))
             };
             let outcome = self.change_name(name, !for_good, begin_under(&condition), &mut change).await?;

@@ -110,6 +110,3 @@ fn fitting(entries: &[RegisterEntry]) -> usize {
     };
     entries.iter().take_while(fits).count().max(1)
 }
-
-#[deprecated(note = "use `SalvagedRegisters`")]
-pub type Salvaged = SalvagedRegisters;

@@ -75,7 +75,7 @@ impl Metadata {
                 ScanDetail::WithoutContents => without_contents,
                 ScanDetail::Abridged => NameValue::abridged,
             };
-            entries.iter_mut().try_for_each(|entry| replace_value(entry, shorten))?;
+            entries.iter_mut().for_each(|entry| replace_value(entry, shorten));
             Ok(entries)
         };
         let mut entries = self.on_disk(DiskCall::RegisterRead, scan).await?;
@@ -100,21 +100,15 @@ impl Metadata {
 }
 
 /// An unreadable value stays as it is: the member that lists reports it, if it is the newest.
-fn replace_value(entry: &mut RegisterEntry, shorten: fn(NameValue) -> NameValue) -> Result<()> {
-    if let Some(Ok(value)) = entry.value.as_deref().map(wire::decode::<NameValue>) {
-        entry.value = Some(wire::encode(&shorten(value))?);
+fn replace_value(entry: &mut RegisterEntry, shorten: fn(NameValue) -> NameValue) {
+    if let Some(Ok(value)) = entry.value.as_deref().map(|value| shoal_stored::name::change(value, shorten)) {
+        entry.value = Some(value);
     }
-    Ok(())
 }
 
 fn without_contents(mut value: NameValue) -> NameValue {
-    match &mut value {
-        NameValue::Object(manifest)
-        | NameValue::Appended { manifest, .. }
-        | NameValue::Noncurrent { manifest, .. }
-        | NameValue::Told { manifest, .. }
-        | NameValue::Described { manifest, .. } => manifest.inline = None,
-        NameValue::Tombstone { .. } | NameValue::TombstoneWithRequests { .. } | NameValue::Live { .. } => {}
+    if let NameValue::Object { manifest, .. } = &mut value {
+        manifest.inline = None;
     }
     value
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
-use shoal_types::{AppliedRequests, Error, Live, NameValue, ObjectName, RegisterKey, RequestId, Result, wire};
+use shoal_types::{AppliedRequests, Error, Live, NameValue, ObjectName, RegisterKey, RequestId, Result};
 
 use crate::metadata::Metadata;
 use crate::metadata::names::{NameRecord, gone};
@@ -33,8 +33,10 @@ pub type LiveChange<'a> = &'a mut (dyn FnMut(&mut Occupant) -> Result<bool> + Se
 
 impl Occupant {
     fn of(value: Option<&Bytes>) -> Result<(Self, AppliedRequests)> {
-        if let Some(NameValue::Live { live, appends }) = value.map(|value| wire::decode(value)).transpose()? {
-            return Ok((Self::Live(live), appends));
+        if let Some(NameValue::Stream { live, requests }) =
+            value.map(|value| shoal_stored::decode(value)).transpose()?
+        {
+            return Ok((Self::Live(live), requests));
         }
         let record = NameRecord::of(value.cloned())?;
         Ok((if record.manifest.is_some() { Self::Object } else { Self::Nothing }, record.appends))
@@ -89,10 +91,10 @@ impl Metadata {
             let drawn = RequestId::drawn(self.random());
             let appends = appends.put_by_drawn(Some(drawn), request);
             let value = match &mut occupant {
-                Occupant::Nothing if !was_object => gone(self.random(), appends)?,
+                Occupant::Nothing if !was_object => gone(self.random(), appends, None)?,
                 Occupant::Live(live) if !was_object => {
                     (live.version, live.modified_ms) = (live.version.saturating_add(1), self.ports.clock.wall_ms());
-                    wire::encode(&NameValue::Live { live: live.clone(), appends })?
+                    shoal_stored::encode(&NameValue::Stream { live: live.clone(), requests: appends })?
                 }
                 _ => return Err(Error::bug("a change of a live name has met an object")),
             };

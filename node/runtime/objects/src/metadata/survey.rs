@@ -156,7 +156,7 @@ impl Metadata {
             let ask = |peer: PeerId| {
                 let span = span.clone();
                 let after = after.cloned();
-                let request = match span.kind == RegisterKind::Object && !self.is_of_earlier_release(peer) {
+                let request = match span.kind == RegisterKind::Object {
                     true => Request::ListNames { layout, span, after, limit: PAGE },
                     false => Request::RegisterScan { layout, span, after, limit: PAGE },
                 };

@@ -30,8 +30,7 @@ use shoal_cluster::consensus::register_scan;
 use shoal_cluster::layout::stability;
 use shoal_register::merkle::hash_of;
 use shoal_types::{
-    Ballot, Error, LayoutId, NameValue, PeerId, RegisterEntry, RegisterKey, RegisterOp, RegisterReply, Request,
-    Response, Result, wire,
+    Ballot, Error, LayoutId, PeerId, RegisterEntry, RegisterKey, RegisterOp, RegisterReply, Request, Response, Result,
 };
 
 use self::ages::TombstoneAges;
@@ -204,9 +203,7 @@ fn is_nothing(key: &RegisterKey, value: Option<&Bytes>) -> bool {
     match (key, value) {
         (RegisterKey::Layout(..), _) => false,
         (_, None) => true,
-        (RegisterKey::Object(_) | RegisterKey::Version(..), Some(value)) => {
-            matches!(wire::decode(value), Ok(NameValue::Tombstone { .. } | NameValue::TombstoneWithRequests { .. }))
-        }
+        (RegisterKey::Object(_) | RegisterKey::Version(..), Some(value)) => shoal_stored::name::is_tombstone(value),
         (RegisterKey::Bucket(_), Some(_)) => false,
     }
 }

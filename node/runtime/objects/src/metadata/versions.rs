@@ -16,8 +16,8 @@ use shoal_cluster::common::timestamp::Timestamp;
 use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
 use shoal_types::{
-    AppliedRequests, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan,
-    Result, StoredObject, wire,
+    Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan, Result,
+    StoredObject,
 };
 
 use crate::metadata::Metadata;
@@ -64,22 +64,9 @@ impl NoncurrentVersion {
 
 /// The version in a register's value; `None` once it is deleted.
 fn former(value: Option<&Bytes>) -> Result<Option<(Manifest, u64)>> {
-    Ok(match value.map(|value| wire::decode(value)).transpose()? {
-        Some(NameValue::Noncurrent { manifest, replaced_ms }) => Some((manifest, replaced_ms)),
-        Some(NameValue::Told { manifest, reading, replaced_ms, .. }) => {
-            Some((Manifest { reading: Some(reading), ..manifest }, replaced_ms))
-        }
-        Some(NameValue::Described { manifest, reading, replaced_ms, .. }) => {
-            Some((Manifest { reading, ..manifest }, replaced_ms))
-        }
-        Some(
-            NameValue::Object(_)
-            | NameValue::Appended { .. }
-            | NameValue::Live { .. }
-            | NameValue::Tombstone { .. }
-            | NameValue::TombstoneWithRequests { .. },
-        )
-        | None => None,
+    Ok(match value.map(|value| shoal_stored::decode(value)).transpose()? {
+        Some(NameValue::Object { manifest, replaced_ms, .. }) => replaced_ms.map(|ms| (manifest, ms)),
+        Some(NameValue::Stream { .. } | NameValue::Tombstone { .. }) | None => None,
     })
 }
 
@@ -97,8 +84,7 @@ impl Metadata {
         // After a sleep of the machine, the mesh time is behind until it is sampled again.
         self.check_clock().await;
         let replaced_ms = self.ports.clock.wall_ms().max(manifest.modified_ms);
-        let kept =
-            wire::encode(&NameValue::described(manifest, attributes, AppliedRequests::default(), Some(replaced_ms)))?;
+        let kept = shoal_stored::encode(&NameValue::version(manifest, attributes, replaced_ms))?;
         let (key, mut removal) = (RegisterKey::Version(name.clone(), number(value)), None);
         for _ in 0..TRIES {
             let is_late = || read.age(self) > self.config.timing.grace / 2;
@@ -128,7 +114,7 @@ impl Metadata {
     }
 
     fn new_tombstone(&self) -> Result<Bytes> {
-        wire::encode(&NameValue::Tombstone { nonce: self.random() })
+        shoal_stored::encode(&NameValue::tombstone(self.random()))
     }
 
     /// Old versions of objects whose name begins with `prefix`, by name, in no order of

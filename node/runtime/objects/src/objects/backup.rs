@@ -119,7 +119,7 @@ impl BackupRecord {
 
     /// The value of a name; `None` for the settings of a bucket.
     pub fn name_value(&self) -> Result<Option<NameValue>> {
-        self.name().map(|_| wire::decode(&self.value)).transpose()
+        self.name().map(|_| shoal_stored::decode(&self.value)).transpose()
     }
 
     /// The chunks that it lists, in order.
@@ -136,19 +136,22 @@ impl BackupRecord {
     /// Whether it stands for nothing: a removed name, or default settings.
     fn is_vacant(&self) -> Result<bool> {
         Ok(match self.name_value()? {
-            Some(value) => matches!(value, NameValue::Tombstone { .. } | NameValue::TombstoneWithRequests { .. }),
-            None => wire::decode::<BucketSettings>(&self.value)?.checked()? == BucketSettings::default(),
+            Some(value) => matches!(value, NameValue::Tombstone { .. }),
+            None => shoal_stored::decode::<BucketSettings>(&self.value)?.checked()? == BucketSettings::default(),
         })
     }
 
     /// Whether this is `restored`, or the stream that it has become since.
     pub fn continues(&self, restored: &Self) -> bool {
         self.value == restored.value
-            || matches!(
-                (self.name_value(), restored.name_value()),
-                (Ok(Some(NameValue::Live { live: now, .. })), Ok(Some(NameValue::Live { live: then, .. })))
-                    if now.id == then.id
-            )
+            || match (self.name_value(), restored.name_value()) {
+                (Ok(Some(NameValue::Stream { live: now, .. })), Ok(Some(NameValue::Stream { live: then, .. }))) => {
+                    now.id == then.id
+                }
+                // One value may be stored in two versions.
+                (Ok(Some(now)), Ok(Some(then))) => now == then,
+                _ => false,
+            }
     }
 }
 
@@ -181,7 +184,7 @@ impl Objects {
         }
         let frame = body.take(self, length).await?.load(length).await?.0;
         let record: BackupRecord = wire::decode(&frame).map_err(no_record)?;
-        if RecordClass::of(&record.key).is_none() || record.is_vacant().map_err(no_record)? {
+        if RecordClass::of(&record.key).is_none() || record.is_vacant()? {
             return Err(no_record(format_args!("no backup keeps '{}'", record.key)));
         }
         let (chunks, Some(name)) = (record.chunks()?, record.name()) else {

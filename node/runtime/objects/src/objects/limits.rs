@@ -2,10 +2,8 @@
 //! releases read.
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
-use shoal_cluster::common::release::Release;
-use shoal_types::{BucketLimits, BucketName, Error, Etag, Format, LimitsChange, Manifest, ObjectName, Result, wire};
+use shoal_types::{BucketLimits, BucketName, Error, Etag, Format, LimitsChange, Manifest, ObjectName, Result};
 
 use crate::gc::lease::Lease;
 use crate::metadata::conditional_write::PutCondition;
@@ -20,12 +18,6 @@ const PAGE: u32 = 200;
 
 /// The attempts at a change while other peers make theirs.
 const CHANGE_TRIES: u32 = 20;
-
-/// The content of a record. It is always in the manifest, so that a full disk takes it.
-#[derive(Serialize, Deserialize)]
-enum StoredLimits {
-    V1(BucketLimits),
-}
 
 impl Objects {
     /// The limits of a bucket now. Costs a quorum read.
@@ -61,17 +53,13 @@ impl Objects {
                 let found = self.metadata.read(&name).await?;
                 let before = decode(found.as_ref())?;
                 let limits = before.clone().changed(change)?;
-                let has_new_rule = limits.expiry.iter().any(|rule| !before.expiry.contains(rule));
-                if has_new_rule || limits.quota_bytes.is_some() && change.quota_bytes.is_some() {
-                    self.require_limits_everywhere()?;
-                }
                 let condition = found.map_or(PutCondition::IfAbsent, |found| PutCondition::IfMatch(found.etag)).into();
                 let stored = if limits == before {
                     Ok(())
                 } else if limits == BucketLimits::default() {
                     self.metadata.remove(&name, &condition, false).await.map(drop)
                 } else {
-                    let record = self.manifest_of(wire::encode(&StoredLimits::V1(limits.clone()))?);
+                    let record = self.manifest_of(shoal_stored::encode(&limits)?);
                     self.write_manifest(&name, &record, &condition, Lease::new(self)).await.map(drop)
                 };
                 match stored {
@@ -106,17 +94,6 @@ impl Objects {
             reading: None,
         }
     }
-
-    fn require_limits_everywhere(&self) -> Result<()> {
-        let earlier = self.members.look(|table| {
-            let mut infos = table.live().filter_map(|(_, entry)| entry.info.clone());
-            infos.find(|info| Release::BUCKET_LIMITS.is_lacking_at(info))
-        });
-        earlier.map_or(Ok(()), |info| {
-            let what = format!("{} runs release {}, which would ignore quotas and expiry", info.name, info.version);
-            Err(Error::invalid(what, "upgrade that peer first"))
-        })
-    }
 }
 
 /// The bucket whose limits a record holds.
@@ -130,6 +107,5 @@ fn record_of(bucket: &BucketName) -> Result<ObjectName> {
 
 fn decode(record: Option<&Manifest>) -> Result<BucketLimits> {
     let Some(content) = record.and_then(|record| record.inline.as_ref()) else { return Ok(BucketLimits::default()) };
-    let StoredLimits::V1(limits) = wire::decode(content)?;
-    Ok(limits)
+    shoal_stored::decode(content)
 }

@@ -79,7 +79,7 @@ impl Objects {
     /// Stores a record that must be written for space to be freed or a right to be taken away: the keys, or an entry of
     /// a table's log. No quota refuses it. If the disks take no chunk, it is kept in the manifest.
     pub async fn put_record(self: &Arc<Self>, name: ObjectName, content: Bytes, condition: PutCondition) -> Result<()> {
-        let (stored, lease) = self.take_in_record(&name, content).await?;
+        let (stored, lease) = self.take_in_record(&name, content, Manifest::INLINE_BYTES_MAX).await?;
         self.write_manifest(&name, &stored.manifest, &condition.into(), lease).await.map(drop)
     }
 
@@ -88,13 +88,14 @@ impl Objects {
         self: &Arc<Self>,
         name: &ObjectName,
         content: Bytes,
+        inline_bytes_max: usize,
     ) -> Result<(PutOutcome, Lease)> {
         let take_in = |inline_bytes_max| {
             let intake =
                 IngestOptions { inline_bytes_max, is_charged: false, ..IngestOptions::of(Format::Bytes.into(), None) };
             self.take_in_as(name, intake, stream::iter([Ok(content.clone())]).boxed())
         };
-        match take_in(Manifest::INLINE_BYTES_MAX).await {
+        match take_in(inline_bytes_max).await {
             Err(Error::DiskFull { .. }) => take_in(INLINE_RECORD_BYTES_MAX).await,
             taken_in => taken_in,
         }
@@ -256,6 +257,3 @@ pub(super) fn put_before(name: &ObjectName, put: Manifest, earlier: EarlierWrite
         )),
     }
 }
-
-#[deprecated(note = "use `PutOutcome`")]
-pub type Stored = PutOutcome;

@@ -44,6 +44,3 @@ pub enum ContentMd5 {
     /// It is stored, and content with another one is refused.
     Expected([u8; 16]),
 }
-
-#[deprecated(note = "use `ContentOptions`")]
-pub type Said = ContentOptions;

@@ -115,6 +115,3 @@ impl Objects {
 fn lenient(options: ContentOptions) -> IngestOptions {
     IngestOptions { is_lenient: true, inline_bytes_max: INLINE_BYTES_MAX, ..IngestOptions::of(options, None) }
 }
-
-#[deprecated(note = "use `StagedObject`")]
-pub type Staged = StagedObject;

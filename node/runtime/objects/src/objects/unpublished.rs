@@ -12,6 +12,9 @@ use crate::metadata::conditional_write::PutCondition;
 use crate::objects::Objects;
 use crate::objects::request::ContentOptions;
 
+/// The record of a small write fits into its register with this limit, and so needs no chunk.
+const RECORD_INLINE_BYTES_MAX: usize = 6 << 10;
+
 /// Stored bytes that have no name yet. Their chunks are kept for as long as this lives.
 pub struct UnpublishedObject {
     pub content: Manifest,
@@ -47,7 +50,7 @@ impl Objects {
         name: &ObjectName,
         content: Bytes,
     ) -> Result<UnpublishedObject> {
-        let (stored, lease) = self.take_in_record(name, content).await?;
+        let (stored, lease) = self.take_in_record(name, content, RECORD_INLINE_BYTES_MAX).await?;
         Ok(self.unpublished(stored.manifest, lease))
     }
 

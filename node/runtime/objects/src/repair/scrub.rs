@@ -14,7 +14,7 @@ use std::time::Duration;
 use shoal_cluster::common::background;
 use shoal_cluster::common::disks::DiskCall;
 use shoal_ports::Store;
-use shoal_types::{ChunkId, DiskState, Error, LastScrub, ReplicationFactor, Result, wire};
+use shoal_types::{ChunkId, DiskState, Error, LastScrub, ReplicationFactor, Result};
 
 use crate::repair::Repair;
 use crate::repair::scrub::checkpoint::{CheckpointWriter, ScrubCheckpoint};
@@ -94,7 +94,7 @@ impl Repair {
     pub async fn last_scrub(&self) -> Result<Option<LastScrub>> {
         let store = self.ports.store.clone();
         let note = self.on_disk(DiskCall::RegisterRead, move || store.note_get(NOTE)).await?;
-        note.map(|note| wire::decode(&note)).transpose()
+        note.map(|note| shoal_stored::decode(&note)).transpose()
     }
 
     /// Stores the result of a complete scrub.
@@ -103,7 +103,8 @@ impl Repair {
             return;
         }
         let (store, ended_ms) = (self.ports.store.clone(), self.ports.clock.wall_ms());
-        let kept = self.blocking(move || store.note_put(NOTE, &wire::encode(&LastScrub { ended_ms, ..pass })?)).await;
+        let kept =
+            self.blocking(move || store.note_put(NOTE, &shoal_stored::encode(&LastScrub { ended_ms, ..pass })?)).await;
         if let Err(error) = kept {
             tracing::info!(%error, "could not store the result of the scrub");
         }

@@ -1,14 +1,12 @@
 //! Staged puts, attributes, copies and buckets.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use md5::{Digest, Md5};
 use shoal_types::{Attributes, BucketName, Error, Etag, Format, ObjectName, RequestId, Result, StoredObject};
 
-use super::{Services, alone, link};
+use super::{Services, alone};
 use crate::metadata::conditional_write::PutCondition;
 use crate::objects::bucket_records::BucketRemoval;
 use crate::objects::request::{ContentMd5, ContentOptions, CopyVersion};
@@ -120,18 +118,6 @@ async fn an_old_version_keeps_its_attributes() {
     for version in [old, new] {
         assert_eq!(services.metadata.find_object_version(&version.name, &version.manifest.etag.0).await, Ok(version));
     }
-}
-
-#[tokio::test]
-async fn attributes_are_refused_while_a_peer_is_live_that_cannot_read_them() {
-    let services = alone().await;
-    link(&services, &[1]);
-    let earlier = shoal_types::PeerInfo { version: "0.2.0".into(), ..shoal_mocks::info(1) };
-    let entry = services.members.look(|table| table.live().map(|(_, entry)| entry.clone()).next()).unwrap();
-    let entry = shoal_cluster::common::member_table::MemberEntry { info: Some(Arc::new(earlier.clone())), ..entry };
-    services.members.change(|table| table.set(earlier.id, Some(entry)));
-    put(&services, "plain", b"x", Attributes::default()).await;
-    assert!(services.objects.make_folder(name("a/")).await.unwrap_err().hint().contains("update"));
 }
 
 #[tokio::test]

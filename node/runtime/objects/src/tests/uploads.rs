@@ -1,6 +1,6 @@
 //! Uploads in parts.
 
-use shoal_types::{Attributes, Checksum, Error, Format, NameValue, RegisterKind, RegisterSpan, wire};
+use shoal_types::{Attributes, Checksum, Error, Format, NameValue, RegisterKind, RegisterSpan};
 
 use super::stored_objects::{body, content, find, md5, name, put, typed};
 use super::{Services, alone};
@@ -25,7 +25,7 @@ async fn parts(services: &Services, upload: &Upload) -> Vec<Part> {
 fn referenced(services: &Services) -> usize {
     let entries = services.ports.store.register_scan(&RegisterSpan::all(RegisterKind::Object), None, 1_000).unwrap();
     let values = entries.into_iter().filter_map(|entry| entry.value);
-    values.map(|value| wire::decode::<NameValue>(&value).unwrap().chunks().count()).sum()
+    values.map(|value| shoal_stored::decode::<NameValue>(&value).unwrap().chunks().count()).sum()
 }
 
 #[tokio::test]

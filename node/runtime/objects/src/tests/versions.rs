@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::future::try_join_all;
 use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::Decision;
-use shoal_types::{Attributes, BucketSettings, Manifest, NameValue, RegisterKey, wire};
+use shoal_types::{Attributes, BucketSettings, Manifest, NameValue, RegisterKey};
 
 use super::stored_objects::{content, find, name, put};
 use super::{Services, alone};
@@ -22,7 +22,7 @@ async fn store(services: &Services, key: RegisterKey, value: bytes::Bytes) {
 
 async fn with_history() -> Arc<Services> {
     let (services, settings) = (alone().await, BucketSettings { history_s: 3_600, ..BucketSettings::default() });
-    store(&services, RegisterKey::Bucket("b".parse().unwrap()), wire::encode(&settings).unwrap()).await;
+    store(&services, RegisterKey::Bucket("b".parse().unwrap()), shoal_stored::encode(&settings).unwrap()).await;
     services
 }
 
@@ -103,7 +103,7 @@ async fn versions_stay_in_order_after_one_from_a_clock_that_is_ahead() {
     let first = put(&services, "other", b"same", Attributes::default()).await.manifest;
     let ahead = Manifest { modified_ms: first.modified_ms + 60_000, ..first };
     let mut made = vec![VersionId::of(&ahead)];
-    store(&services, RegisterKey::Object(name("x")), wire::encode(&NameValue::Object(ahead)).unwrap()).await;
+    store(&services, RegisterKey::Object(name("x")), shoal_stored::encode(&NameValue::object(ahead)).unwrap()).await;
     made.extend([put_version(&services, "x", b"same").await, remove(&services, "x").await]);
     made.push(put_version(&services, "x", b"same").await);
     assert_eq!(ids(&services, "x").await, made);
@@ -115,7 +115,7 @@ async fn a_history_of_release_0_3_is_read_by_its_etags_and_restored() {
     let services = with_history().await;
     let manifest = put(&services, "other", b"old", Attributes::default()).await.manifest;
     let (etag, replaced_ms) = (manifest.etag.0.clone(), manifest.modified_ms + 1);
-    let value = wire::encode(&NameValue::Noncurrent { manifest: manifest.clone(), replaced_ms }).unwrap();
+    let value = shoal_stored::encode(&NameValue::version(manifest.clone(), Default::default(), replaced_ms)).unwrap();
     store(&services, RegisterKey::Version(name("x"), 1), value).await;
     assert_eq!(services.metadata.find_version(&name("x"), &etag).await.as_ref(), Ok(&manifest));
     let history = services.metadata.history(&name("x")).await.unwrap();

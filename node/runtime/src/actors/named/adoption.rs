@@ -74,7 +74,7 @@ impl NamedActors {
             head.replace_keys(|key| Key { id: LEFT_BEHIND_KEY, ..key.clone() });
         }
         self.mark_if_due(name, &mut head).await?;
-        let written = self.put_head(name, head.encode()?, PutCondition::IfAbsent).await?;
+        let written = self.put_head(name, shoal_stored::encode(&head)?, PutCondition::IfAbsent).await?;
         written.map(drop).ok_or_else(|| self.not_ready("the actor was written while it was being restored"))
     }
 

@@ -74,10 +74,6 @@ impl NamedActors {
         let mut records = self.jobs.list_system(&format!("{}{bucket}/", SystemRecord::ActorCode.prefix())).await?;
         let is_shipped =
             |record: &ObjectEntry| parse_record_name(&record.name).is_some_and(|(_, is_shipped)| is_shipped);
-        if self.has_old_hosts() {
-            // Those give Python code to actors without pinning it.
-            records.retain(is_shipped);
-        }
         if !self.require_layout()?.everyone().into_iter().all(|member| self.is_live(member)) {
             let now_ms = self.time.expiry_ms();
             records.retain(|record| now_ms.saturating_sub(record.manifest.modified_ms) > UNSEEN_PIN_MS_MAX);

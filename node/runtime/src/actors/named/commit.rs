@@ -45,9 +45,8 @@ impl Activation {
 
     async fn write(&mut self, next: Head) -> Result<(), Interruption> {
         let earlier = self.stored.as_ref().and_then(|stored| stored.head.marker).filter(|it| next.marker != Some(*it));
-        let archives = self.stored.iter().flat_map(|stored| &stored.head.extension.archives);
-        let dropped =
-            archives.filter(|old| next.extension.archives.iter().all(|it| it.id != old.id)).copied().collect();
+        let archives = self.stored.iter().flat_map(|stored| &stored.head.archives);
+        let dropped = archives.filter(|old| next.archives.iter().all(|it| it.id != old.id)).copied().collect();
         match self.actors.write_head(&self.name, self.stored.as_ref(), next).await {
             Ok(Some(stored)) => self.keep(Some(stored)),
             Ok(None) => return Err(Interruption::Overtaken),

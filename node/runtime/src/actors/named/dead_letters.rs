@@ -36,7 +36,7 @@ pub struct DeadLetterSummary {
 
 impl NamedActors {
     pub(crate) async fn list_dead_letters(&self, name: &ObjectName) -> Result<DeadLetterList> {
-        let queue = self.read_head(name).await?.ok_or_else(|| no_actor(name))?.head.extension.dead_letters;
+        let queue = self.read_head(name).await?.ok_or_else(|| no_actor(name))?.head.dead_letters;
         let summarize = |letter: DeadLetter| DeadLetterSummary {
             id: letter.id,
             failed_ms: letter.failed_ms,
@@ -58,7 +58,7 @@ impl NamedActors {
     ) -> Result<u64> {
         let head = self.read_head(name).await?.ok_or_else(|| no_actor(name))?.head;
         let wanted = BTreeSet::from_iter(ids);
-        let found = || head.extension.dead_letters.entries.iter().filter(|letter| wanted.contains(&letter.id));
+        let found = || head.dead_letters.entries.iter().filter(|letter| wanted.contains(&letter.id));
         if let Some(large) = found().find(|letter| action == DeadLetterAction::Retry && letter.message.is_none()) {
             let what = format!("the dead letter {} was too large to keep, so it cannot be retried", large.id);
             return Err(Error::invalid(what, "have its sender send it again, and drop this one"));

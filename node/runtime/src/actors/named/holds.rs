@@ -11,7 +11,7 @@ use shoal_cluster::common::fault_injection::InjectedMemberBug;
 use shoal_cluster::common::timestamp::Timestamp;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
-use shoal_types::{Error, Etag, ObjectName, Result, wire};
+use shoal_types::{Error, Etag, ObjectName, Result};
 
 use super::NamedActors;
 
@@ -36,8 +36,6 @@ pub(super) struct KnownHolds(tokio::sync::Mutex<Option<(Result<Arc<Holds>>, Time
 pub struct HoldReport {
     /// False if the hold to renew, release or resume did not exist.
     pub is_changed: bool,
-    /// Whether some peer runs a release that ignores holds.
-    pub has_old_hosts: bool,
     /// The prefixes of the actors that are paused now.
     pub paused: Vec<String>,
 }
@@ -75,7 +73,7 @@ impl NamedActors {
             HoldChange::Release { .. } | HoldChange::Renew { .. } => {}
         }
         let paused = holds.paused().map(str::to_owned).collect();
-        Ok(HoldReport { is_changed, has_old_hosts: self.has_old_hosts(), paused })
+        Ok(HoldReport { is_changed, paused })
     }
 
     /// Saves resumed actors the wait for the waker's next scan.
@@ -100,7 +98,7 @@ impl NamedActors {
                 return Ok((holds, false));
             }
             let unchanged = etag.map_or(PutCondition::IfAbsent, PutCondition::IfMatch);
-            match self.objects.put_record(name.clone(), wire::encode(&holds)?, unchanged).await {
+            match self.objects.put_record(name.clone(), shoal_stored::encode(&holds)?, unchanged).await {
                 Err(Error::Conflict { .. }) => {}
                 stored => return stored.map(|()| (holds, is_changed)),
             }
@@ -111,6 +109,6 @@ impl NamedActors {
     async fn read_holds(&self, name: &ObjectName) -> Result<(Holds, Option<Etag>)> {
         let Some(manifest) = self.metadata.read(name).await? else { return Ok(Default::default()) };
         let bytes: BytesMut = self.objects.read(&manifest, None).try_collect().await?;
-        Ok((wire::decode(&bytes)?, Some(manifest.etag)))
+        Ok((shoal_stored::decode(&bytes)?, Some(manifest.etag)))
     }
 }

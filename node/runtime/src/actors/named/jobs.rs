@@ -36,7 +36,7 @@ impl Activation {
     /// Starts the pending jobs that do not run yet. Returns false if all of them belong to keys that have ended.
     pub(super) async fn start_jobs(&mut self) -> bool {
         let Some(head) = self.stored.as_ref().map(|stored| &stored.head) else { return false };
-        for (&number, pending) in &head.extension.jobs {
+        for (&number, pending) in &head.jobs {
             if self.running_jobs.len() >= RUNNING_JOBS_MAX {
                 break;
             }

@@ -120,9 +120,9 @@ impl NamedActors {
             unsent: head.outbox.len() as u64,
             unsent_to,
             failure: head.failure,
-            schedule: head.extension.schedule.map(|schedule| schedule.to_string()),
-            jobs: head.extension.jobs.len() as u64,
-            dead_letters: head.extension.dead_letters.entries.len() as u64,
+            schedule: head.schedule.map(|schedule| schedule.to_string()),
+            jobs: head.jobs.len() as u64,
+            dead_letters: head.dead_letters.entries.len() as u64,
             is_paused: holds.blocks(&name, Activity::BackgroundWork),
             keys: keys.into_iter().collect(),
         }))

@@ -5,12 +5,14 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, TryStreamExt, stream};
+use serde::{Deserialize, Serialize};
 use shoal_actor::{ActorClass, Head, Marker};
 use shoal_cluster::common::fault_injection::InjectedMemberBug;
 use shoal_cluster::common::lock;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
-use shoal_types::{Error, Etag, Format, Manifest, ObjectEntry, ObjectName, Result, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Error, Etag, Format, Manifest, ObjectEntry, ObjectName, Result};
 
 use super::code_records::pin_id_of;
 use super::{ActorRequest, ActorWork, NamedActors, no_actor};
@@ -35,6 +37,18 @@ pub(super) struct StoredHead {
     pub(super) bytes: usize,
 }
 
+/// The content of a marker: all that is needed to wake its actor.
+#[derive(Serialize, Deserialize)]
+struct MarkerRecord {
+    marker: Marker,
+    class: String,
+    is_rust: bool,
+}
+
+impl Stored for MarkerRecord {
+    const KIND: Kind = Kind::ActorMarker;
+}
+
 impl NamedActors {
     pub(super) async fn read_head(&self, name: &ObjectName) -> Result<Option<StoredHead>> {
         match self.metadata.read(&self.head_name(name)?).await? {
@@ -45,7 +59,7 @@ impl NamedActors {
 
     pub(super) async fn decode_head(&self, manifest: Manifest) -> Result<StoredHead> {
         let bytes = self.objects.read(&manifest, None).try_collect::<BytesMut>().await?;
-        Ok(StoredHead { head: Head::decode(&bytes)?, etag: manifest.etag, bytes: bytes.len() })
+        Ok(StoredHead { head: shoal_stored::decode::<Head>(&bytes)?, etag: manifest.etag, bytes: bytes.len() })
     }
 
     pub(super) async fn is_current(&self, name: &ObjectName, known: &StoredHead) -> Result<bool> {
@@ -59,7 +73,7 @@ impl NamedActors {
         old: Option<&StoredHead>,
         head: Head,
     ) -> Result<Option<StoredHead>> {
-        let (place, content) = (self.head_name(name)?, head.encode()?);
+        let (place, content) = (self.head_name(name)?, shoal_stored::encode(&head)?);
         let bytes = content.len();
         let growth = old.map_or(bytes, |old| head.state.len().saturating_sub(old.head.state.len()));
         let _charge = if growth > 0 { self.objects.charge(&place, false, growth as u64).await? } else { None };
@@ -141,7 +155,10 @@ impl NamedActors {
     pub(super) async fn write_marker(&self, name: &ObjectName, class: &ActorClass, due_ms: u64) -> Result<Marker> {
         let marker = Marker { due_ms, nonce: self.random() };
         let request = ActorRequest::new(name.clone(), class, ActorWork::Calls(Default::default()));
-        let (place, content) = (marker_name(name, marker)?, wire::encode(&(marker, request.class, request.is_rust))?);
+        let (place, content) = (
+            marker_name(name, marker)?,
+            shoal_stored::encode(&MarkerRecord { marker, class: request.class, is_rust: request.is_rust })?,
+        );
         let stored = self.objects.store_unnamed_record(&place, content).await?;
         self.objects.name(&place, &stored.content).await.map(|()| marker)
     }
@@ -206,7 +223,7 @@ pub(super) fn no_code(bucket: &str, id: &str) -> Error {
 /// Reads a listed marker, and the request that wakes its actor.
 pub(super) fn read_marker(entry: &ObjectEntry) -> Option<(Marker, ActorRequest)> {
     let name = ObjectName::new(entry.name.key().splitn(4, '/').nth(3)?).ok()?;
-    let (marker, class, is_rust) = wire::decode(entry.manifest.inline.as_ref()?).ok()?;
+    let MarkerRecord { marker, class, is_rust } = shoal_stored::decode(entry.manifest.inline.as_ref()?).ok()?;
     let work = ActorWork::Calls(Default::default());
     Some((marker, ActorRequest { name, class, is_rust, creation: None, work, files: None }))
 }

@@ -37,8 +37,8 @@ impl Activation {
     /// Moves older replies out of a head that is about to be written. If that fails, they stay in it.
     pub(super) async fn archive_replies(&mut self, next: &mut Head) {
         next.drop_superseded_archives(&self.archives);
-        self.archives.retain(|id, _| next.extension.archives.iter().any(|archive| archive.id == *id));
-        let Some(archive) = next.records_to_archive().filter(|_| !self.actors.has_old_hosts()) else { return };
+        self.archives.retain(|id, _| next.archives.iter().any(|archive| archive.id == *id));
+        let Some(archive) = next.records_to_archive() else { return };
         // The id begins with the time, so that the sweeper finds the oldest first.
         let id = self.actors.ports.clock.wall_ms() << 20 | self.actors.random() & 0xf_ffff;
         match self.actors.write_archive(&self.name, id, &archive).await {
@@ -69,14 +69,14 @@ impl NamedActors {
     }
 
     async fn write_archive(&self, actor: &ObjectName, id: u64, archive: &ReplyArchive) -> Result<()> {
-        self.objects.put_record(archive_name(actor, id)?, archive.encode()?, PutCondition::IfAbsent).await
+        self.objects.put_record(archive_name(actor, id)?, shoal_stored::encode(archive)?, PutCondition::IfAbsent).await
     }
 
     async fn read_archive(&self, actor: &ObjectName, id: u64) -> Result<Option<ReplyArchive>> {
         let Some(manifest) = self.metadata.read(&archive_name(actor, id)?).await? else { return Ok(None) };
         match self.objects.read(&manifest, None).try_collect::<BytesMut>().await {
             Err(Error::ChunkLost { .. }) => Ok(None),
-            bytes => ReplyArchive::decode(&bytes?).map(Some),
+            bytes => shoal_stored::decode::<ReplyArchive>(&bytes?).map(Some),
         }
     }
 }

@@ -30,13 +30,11 @@ impl Services {
             Some(format!("{} runs, and refuses this peer: {why}; mend that, and give no member up", member.info.name))
         }));
         notices.extend(of_members(members, &ImpairedMembers { unlinked, unresponsive }, &outlook));
-        notices.extend(layout.as_ref().and_then(|layout| self.layouts.legacy_peer_notice(layout)));
         let sick = self.disks.sick();
         notices.extend(members.iter().filter(|member| !member.is_self).filter_map(|member| {
             let why = &sick.get(&member.id)?.why;
             Some(format!("the disk of {} failed ({why}): other members take its replicas and tasks", member.info.name))
         }));
-        notices.extend(layout.and_then(|layout| self.earlier_release_notice(&layout, &outlook)));
         notices.extend(self.layout_notice(members));
         if self.membership.secrets.look(|secrets| secrets.previous.is_some()) {
             notices.push(
@@ -65,22 +63,17 @@ impl Services {
         }
     }
 
-    fn earlier_release_notice(&self, layout: &Layout, outlook: &Outlook) -> Option<String> {
-        let matters = outlook.repair_delay_secs > 0 || !outlook.kept.is_empty();
-        let info = self.layouts.earlier_member(layout).filter(|_| matters)?;
-        Some(format!(
-            "{} runs release {}, which knows no repair delay and removes any dead member after a minute: upgrade it",
-            info.name, info.version
-        ))
-    }
-
     /// What this peer's search for a mesh, or its joint layout, waits for.
     fn layout_notice(&self, members: &[MemberStatus]) -> Option<String> {
         let Some(layout) = self.layout() else {
             let join = &self.config.join;
-            return Some(match join.is_empty() {
-                true => "this peer is looking for its mesh".into(),
-                false => format!("this peer is looking for its mesh at {}", join.join(", ")),
+            return Some(match self.ports.transport.earlier_release_at() {
+                _ if !join.is_empty() => format!("this peer is looking for its mesh at {}", join.join(", ")),
+                None => "this peer is looking for its mesh".into(),
+                Some(address) => format!(
+                    "this peer founds no mesh, because the peer at {address} runs an earlier release and may be in its \
+                     mesh: stop all peers, upgrade them, and start them again. To found another mesh: shoal up --new"
+                ),
             });
         };
         if self.is_frozen(layout.id()) {
@@ -244,7 +237,7 @@ fn of_members(members: &[MemberStatus], unreached: &ImpairedMembers<'_>, outlook
             Health::Alive if alive > 2 && unreached.unlinked.contains(&member.id) => notices.push(format!(
                 "there is no link to {name}, which is alive for others: no change of members comes to its end \
                  without; see whether one of the two can be reached at its addresses (shoal doctor). A peer with \
-                 links to both relays for them, if all three run 0.4.0 or later"
+                 links to both relays for them"
             )),
             Health::Alive if unreached.unresponsive.contains(&member.id) => notices.push(format!(
                 "{name} does not acknowledge the copies that are put: others take them where there are others, and it \

@@ -346,12 +346,12 @@ impl CoordinatorState {
         Ok(())
     }
 
-    /// A program may give other rows when it runs again, and a follower of another release takes only whole answers.
+    /// A program may give other rows when it runs again.
     fn may_stream_answer(&self) -> bool {
         let is_for_client = !self.delivery.is_stored && !matches!(self.origin, JobOrigin::Subquery { .. });
         self.stage_traits.last().is_some_and(|traits| traits.is_streamable)
             && is_for_client
-            && !(self.runs_programs() || self.record.terms.verifies || self.jobs.capabilities.has_other_releases())
+            && !(self.runs_programs() || self.record.terms.verifies)
     }
 
     /// Whether the job's tasks may find their columns or cached partitions decoded.

@@ -74,7 +74,7 @@ impl Jobs {
     ) -> Result<()> {
         let starting = self.mark_starting(record.job).filter(|_| !self.is_stopping());
         let _starting = starting.ok_or_else(|| self.not_ready("it is taking the job over already, or stopping"))?;
-        if verdict.is_none() && record.work().is_some_and(|work| !self.capabilities.can_coordinate(work)) {
+        if verdict.is_none() && !self.can_take_over(&record) {
             return Err(self.not_ready("the job's coordinator is gone, and it waits for a peer of the same kind"));
         }
         if !self.is_live(record.coordinator) && self.has_just_returned() {
@@ -138,6 +138,21 @@ impl Jobs {
         self.take_over(record, etag, Some(verdict)).await.map(|()| true)
     }
 
+    /// Whether this peer can continue a job, or else end it because its work is that of another release.
+    pub(crate) fn can_take_over(&self, record: &JobRecord) -> bool {
+        record.work().is_none_or(|work| self.capabilities.can_coordinate(work)) || self.has_foreign_work(record)
+    }
+
+    /// Whether a job has work that only the release of its submission can read.
+    fn has_foreign_work(&self, record: &JobRecord) -> bool {
+        let is_sql = |work: &Arc<JobWork>| match &**work {
+            JobWork::Query(_) => true,
+            JobWork::Source { source, .. } => source.is_sql(),
+            JobWork::Program { .. } => false,
+        };
+        record.release != self.release() && !record.work().is_none_or(is_sql)
+    }
+
     /// Whether a job has a plan of another version, and a living member of that version can go on with it.
     fn is_left_to_its_version(&self, record: &JobRecord) -> bool {
         let JobProgress::Running { version, .. } = &record.progress else { return false };
@@ -174,6 +189,9 @@ impl Jobs {
             _ if record.epoch >= TAKEOVERS_MAX => {
                 Some(Error::invalid(format!("the job has lost {TAKEOVERS_MAX} coordinators"), "see: shoal doctor"))
             }
+            JobProgress::Planning { work, .. } | JobProgress::Running { work, .. } if self.has_foreign_work(record) => {
+                Some(self.interrupted_by_upgrade(record, work))
+            }
             JobProgress::Running { work, .. }
                 if record.epoch + 1 >= UNWITNESSED_ENDS_MAX
                     && record.coordinator == self.me
@@ -196,27 +214,22 @@ impl Jobs {
             {
                 Some(Error::invalid("the statement takes down the peers that plan it", "their logs tell why"))
             }
-            // The executable speaks the protocol of its own release.
-            JobProgress::Running { work, version, .. }
-                if !self.capabilities.is_own_release(version) && BuildRule::is_shipped_work(work) =>
-            {
-                let what = format!("the job's program was built with release {version}, and no such peer is left");
-                Some(match self.is_write(work) {
-                    true => Error::unknown_outcome(what, ""),
-                    false => Error::invalid(what, "rebuild the program with the peers' release, and run it again"),
-                })
-            }
             // Another plan would run all programs again, and no log tells what they have done.
             JobProgress::Running { work, version, .. }
                 if record.is_durable && !self.capabilities.is_own_release(version) && self.calls_programs(work) =>
             {
-                let what = format!("the job was planned by version {version}, and no such peer has taken it over");
-                Some(match self.is_write(work) {
-                    true => Error::unknown_outcome(what, ""),
-                    false => Error::invalid(what, "submit it again"),
-                })
+                Some(self.interrupted_by_upgrade(record, work))
             }
             JobProgress::Planning { .. } | JobProgress::Running { .. } | JobProgress::Ended(_) => None,
+        }
+    }
+
+    fn interrupted_by_upgrade(&self, record: &JobRecord, work: &JobWork) -> Error {
+        let what = format!("the job began under release {}, and cannot continue after the upgrade", record.release);
+        // A job with a client is durable only if it writes.
+        match record.is_durable && (!record.options.is_detached || self.is_write(work)) {
+            true => Error::unknown_outcome(what, "if its output is missing, submit it again"),
+            false => Error::invalid(what, "submit it again"),
         }
     }
 

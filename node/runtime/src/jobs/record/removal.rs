@@ -66,12 +66,6 @@ impl Jobs {
         if coordinator == self.me || !self.is_live(coordinator) {
             return Ok(());
         }
-        match self.call(coordinator, Request::JobForget { job }).await {
-            Err(Error::BadFrame { .. }) => Err(Error::invalid(
-                format!("job {job} is still listed: the peer {} that ran it is too old", coordinator.short()),
-                "upgrade that peer",
-            )),
-            answer => answer.map(drop),
-        }
+        self.call(coordinator, Request::JobForget { job }).await.map(drop)
     }
 }

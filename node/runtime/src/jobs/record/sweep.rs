@@ -154,7 +154,7 @@ impl Jobs {
                 return Ok(None);
             }
         };
-        if record.work().is_some_and(|work| !self.capabilities.can_coordinate(work)) {
+        if !self.can_take_over(&record) {
             return Ok(None);
         }
         if self.standing_at(record.coordinator, record.job).await? == JobStanding::Runs {

@@ -10,8 +10,8 @@ use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_messages::TASK_ANSWER_MARK;
 use shoal_types::{
-    Error, ErrorClass, JobDetails, JobGraph, JobId, JobOptions, JobStanding, JobState, JobSummary, JobWait, KeyLabel,
-    PeerId, ProgramReport, Request, Response, Result,
+    Error, ErrorClass, JobDetails, JobGraph, JobId, JobStanding, JobState, JobSummary, JobWait, KeyLabel, PeerId,
+    ProgramReport, Request, Response, Result,
 };
 
 use crate::jobs::Jobs;
@@ -209,33 +209,12 @@ impl Jobs {
                 found.insert(details.takeovers, *details);
             }
         }
-        if let Some((_, details)) = found.pop_last() {
-            return Some(details).filter(|details| !is_expired(details, self.ports.clock.wall_ms()));
-        }
-        // A peer of an earlier release knows only this question.
-        let others = self.peers_of_other_builds();
-        let answers = join_all(others.into_iter().map(|peer| self.call(peer, Request::JobShow { job }))).await;
-        let summary = answers.into_iter().find_map(|it| if let Ok(Response::Job(job)) = it { job } else { None })?;
-        let (options, waits) = (JobOptions::default(), Vec::new());
-        Some(JobDetails {
-            summary,
-            options,
-            takeovers: 0,
-            runs_programs: false,
-            has_answer: false,
-            kept_until_ms: None,
-            waits,
-        })
+        found.pop_last().map(|(_, details)| details).filter(|details| !is_expired(details, self.ports.clock.wall_ms()))
     }
 
     pub(crate) async fn ask_everyone(&self, request: impl Fn() -> Request) -> Vec<Response> {
         let live: Vec<PeerId> = self.members.look(|table| table.live().map(|(peer, _)| peer).collect());
         join_all(live.into_iter().map(|peer| self.call(peer, request()))).await.into_iter().flatten().collect()
-    }
-
-    fn peers_of_other_builds(&self) -> Vec<PeerId> {
-        let same = self.capabilities.same_build();
-        self.members.look(|table| table.live().map(|(peer, _)| peer).filter(|peer| !same.contains_key(peer)).collect())
     }
 }
 

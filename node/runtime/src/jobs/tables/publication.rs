@@ -16,9 +16,10 @@ use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::listing::ScanDetail;
+use shoal_stored::{Kind, Stored};
 use shoal_types::{
     BucketName, Error, ErrorClass, Etag, JobId, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName, ProgramOutput,
-    Result, wire,
+    Result,
 };
 
 use crate::jobs::Jobs;
@@ -52,6 +53,10 @@ struct Publication {
     /// Whether all else in the folder is removed.
     overwrites: bool,
     objects: BTreeMap<ObjectName, Manifest>,
+}
+
+impl Stored for Publication {
+    const KIND: Kind = Kind::Publication;
 }
 
 impl Jobs {
@@ -199,7 +204,7 @@ impl Jobs {
     /// Stores the list of an output. It is as long as a chunk, and all chunks of the output
     /// count as its own: they are kept while it is there.
     async fn decide(&self, list: &ObjectName, publication: &Publication) -> Result<Etag> {
-        let frame = wire::encode(publication)?;
+        let frame = shoal_stored::encode(publication)?;
         let mut content = BytesMut::with_capacity(frame.len() + Manifest::INLINE_BYTES_MAX);
         content.put_u64(frame.len() as u64);
         content.extend_from_slice(&frame);
@@ -221,7 +226,7 @@ impl Jobs {
         let Some(manifest) = self.metadata.read(list).await? else { return Ok(None) };
         let mut length = self.bytes_of(&manifest, 0, 8).await?;
         let length = bytes::Buf::try_get_u64(&mut length).unwrap_or(0);
-        let mut publication: Publication = wire::decode(&self.bytes_of(&manifest, 8, length).await?)?;
+        let mut publication: Publication = shoal_stored::decode(&self.bytes_of(&manifest, 8, length).await?)?;
         // Any writer of the folder can put such a list. It must not reach beyond that.
         publication.objects.retain(|name, _| name.as_str().starts_with(list.as_str().trim_end_matches(LIST)));
         Ok(Some((manifest.etag, publication)))

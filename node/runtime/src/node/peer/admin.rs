@@ -62,7 +62,7 @@ impl Peer {
     /// Like [`Peer::remove_lost`], but it also works on a guest, which delegates the removal to members.
     ///
     /// # Errors
-    /// Those of [`Peer::remove_lost`]. A guest also fails unless it reaches a member of release 0.6.0 or later.
+    /// Those of [`Peer::remove_lost`].
     pub fn remove_lost_member(&self, member: PeerId) -> BoxFuture<'_, Result<()>> {
         async move {
             self.check_admin(&format!("remove peer {}", member.short()))?;
@@ -80,7 +80,7 @@ impl Peer {
     /// Sets for how many seconds a member may be away before its data moves. Returns once the live peers have it.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for too long a delay, or beside a member of a release before 0.4.0; [`Error::NoQuorum`].
+    /// [`Error::Invalid`] for too long a delay; [`Error::NoQuorum`].
     pub async fn set_repair_delay(&self, seconds: u64) -> Result<MeshSettings> {
         self.check_admin("change the settings of the mesh")?;
         self.services.layouts.change_settings(Some(seconds), None).await
@@ -89,7 +89,7 @@ impl Peer {
     /// Limits all repair between sites together to so many bytes per second; 0 lifts the limit.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for too low a rate, or beside a member of a release before 0.4.0; [`Error::NoQuorum`].
+    /// [`Error::Invalid`] for too low a rate; [`Error::NoQuorum`].
     pub async fn set_site_repair_rate(&self, bytes_per_second: u64) -> Result<MeshSettings> {
         self.check_admin("change the settings of the mesh")?;
         self.services.layouts.change_settings(None, Some(bytes_per_second)).await

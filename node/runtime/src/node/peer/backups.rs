@@ -43,7 +43,7 @@ impl Peer {
             return self.services.objects.restore_record(received).await;
         };
         match (SystemRecord::of(&name), &value, value.manifest()) {
-            (_, NameValue::Live { .. }, _) => self.services.streams.restore(&name, received).await,
+            (_, NameValue::Stream { .. }, _) => self.services.streams.restore(&name, received).await,
             (Some((SystemRecord::ActorHead, actor)), _, Some(manifest)) => {
                 self.services.named_actors.restore(&ObjectName::new(actor)?, manifest.clone(), left_behind).await
             }

@@ -198,26 +198,6 @@ impl Peer {
         visible.map(|(job, key)| (job, key.map(|key| key.name))).collect()
     }
 
-    #[deprecated(note = "use `list_jobs`")]
-    pub async fn jobs(&self) -> Result<Vec<JobSummary>> {
-        Ok(self.list_jobs(JobListOptions::default()).await.into_iter().map(|(job, _)| job).collect())
-    }
-
-    #[deprecated(note = "use `list_jobs` with `JobListOptions::recent_only`")]
-    pub async fn recent_jobs(&self) -> Result<Vec<JobSummary>> {
-        Ok(self.list_jobs(JobListOptions::default().recent_only(true)).await.into_iter().map(|(job, _)| job).collect())
-    }
-
-    #[deprecated(note = "use `list_jobs`")]
-    pub async fn jobs_with_keys(&self) -> Vec<(JobSummary, Option<KeyName>)> {
-        self.list_jobs(JobListOptions::default()).await
-    }
-
-    #[deprecated(note = "use `list_jobs` with `JobListOptions::recent_only`")]
-    pub async fn recent_jobs_with_keys(&self) -> Vec<(JobSummary, Option<KeyName>)> {
-        self.list_jobs(JobListOptions::default().recent_only(true)).await
-    }
-
     /// The name of the key that has submitted a job; `None` if it came without one.
     pub async fn job_key(&self, id: JobId) -> Result<Option<KeyName>> {
         let key = self.services.jobs.find_key(id).await?;

@@ -10,9 +10,7 @@ use shoal_objects::metadata::listing::ScanDetail;
 use shoal_objects::metadata::versions::NoncurrentVersion;
 use shoal_objects::objects::put::PutOutcome;
 use shoal_objects::objects::request::{ContentOptions, CopyVersion};
-use shoal_types::{
-    ChunkId, Error, Etag, Format, Manifest, ObjectEntry, ObjectName, PeerInfo, RegisterPlace, RequestId, Result,
-};
+use shoal_types::{ChunkId, Error, Etag, Format, Manifest, ObjectEntry, ObjectName, RegisterPlace, RequestId, Result};
 
 use super::Peer;
 use crate::keys::scratch::caller_at;
@@ -38,8 +36,7 @@ impl Peer {
     /// ([`Manifest::reading`]). An append keeps them, and another put does not.
     ///
     /// # Errors
-    /// [`Error::Invalid`] for options that the format does not have, and while a live
-    /// peer runs another version, which might read the object without them.
+    /// [`Error::Invalid`] for options that the format does not have.
     pub async fn put_read_as(
         &self,
         name: ObjectName,
@@ -50,23 +47,7 @@ impl Peer {
     ) -> Result<PutOutcome> {
         self.check_write("put", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.require_one_version()?;
         self.services.objects.put(name, options.into(), Some(reading), self.scoped(conditional), body).await
-    }
-
-    /// Refuses while a live peer runs another version.
-    fn require_one_version(&self) -> Result<()> {
-        let is_other = |info: &PeerInfo| !self.services.capabilities.is_own_release(&info.version);
-        let other = self.services.members.look(|table| {
-            table.live().find(|(_, entry)| entry.info.as_deref().is_some_and(is_other)).map(|(peer, _)| peer)
-        });
-        match other {
-            None => Ok(()),
-            Some(peer) => Err(Error::invalid(
-                format!("peer {} runs another version, and might read the object without its options", peer.short()),
-                "update that peer first, or say the options in each query: read_csv('…', delim => ';')",
-            )),
-        }
     }
 
     /// Appends `body` to an object, or creates it: all of it or nothing, behind all

@@ -17,7 +17,7 @@ impl Peer {
         self.services.process_usage()
     }
 
-    /// The usage of all live peers. One that does not answer within a second, or runs a release before 0.4.0,
+    /// The usage of all live peers. One that does not answer within a second
     /// is left out.
     pub async fn mesh_usage(&self) -> BTreeMap<PeerId, PeerUsage> {
         self.services.mesh_usage().await
@@ -26,7 +26,7 @@ impl Peer {
     /// The links of a peer to all that it takes to be alive. It measures their round trips, for a second at most.
     ///
     /// # Errors
-    /// If that peer does not answer, or runs a release before 0.4.0.
+    /// If that peer does not answer.
     pub async fn links_of(&self, peer: PeerId) -> Result<Vec<PeerLink>> {
         self.services.links_of(peer).await
     }

@@ -18,7 +18,6 @@ impl Streams {
         wider: &LiveDefinition,
     ) -> Result<bool> {
         audit::check_write(caller, "add columns to a source", name.as_str())?;
-        self.require_one_version()?;
         // A column shows more of what the connector reads, so it takes the rights to read that.
         self.check_connector(caller, name, wider).await?;
         let widen = |found: &mut Live| -> Result<bool> {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use shoal_ports::StoredFile;
+use shoal_stored::{Kind, Stored};
 
 type Key = [u8; 16];
 
@@ -11,10 +12,15 @@ type Key = [u8; 16];
 /// complement of that hash: its [`TakenPrefix`].
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct FileMemo {
+    #[serde(with = "packed_entries")]
     entries: BTreeMap<Key, [u8; 8]>,
     /// The entries that the last listing had no file for.
     #[serde(skip)]
     missed: BTreeSet<Key>,
+}
+
+impl Stored for FileMemo {
+    const KIND: Kind = Kind::FileMemo;
 }
 
 /// The length and the hash of the bytes that were taken of a file.
@@ -77,4 +83,28 @@ pub(super) fn hash<const BYTES: usize>(bytes: impl AsRef<[u8]>) -> [u8; BYTES] {
     let mut hash = [0; BYTES];
     blake3::Hasher::new().update(bytes.as_ref()).finalize_xof().fill(&mut hash);
     hash
+}
+
+/// Encodes the entries as one byte string.
+mod packed_entries {
+    use serde::de::Error as _;
+    use serde::{Deserializer, Serializer};
+
+    use super::*;
+
+    const ENTRY_BYTES: usize = 24;
+
+    pub(super) fn serialize<S: Serializer>(entries: &BTreeMap<Key, [u8; 8]>, serializer: S) -> Result<S::Ok, S::Error> {
+        let packed: Vec<u8> = entries.iter().flat_map(|(key, value)| key.iter().chain(value)).copied().collect();
+        serializer.serialize_bytes(&packed)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<Key, [u8; 8]>, D::Error> {
+        let unpack = |entry: &[u8]| {
+            let (key, value) = entry.split_first_chunk()?;
+            Some((*key, value.try_into().ok()?))
+        };
+        let entries: Option<_> = bytes::Bytes::deserialize(deserializer)?.chunks(ENTRY_BYTES).map(unpack).collect();
+        entries.ok_or_else(|| D::Error::custom("a list of files ends within an entry"))
+    }
 }

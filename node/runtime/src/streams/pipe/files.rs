@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_ports::{Offsets, StoredFile};
 use shoal_stream::{Append, FeedState};
-use shoal_types::{Format, Position, Result, wire};
+use shoal_types::{Format, Position, Result};
 
 use super::errors::BadRecord;
 use super::file_memo::{FileMemo, hash};
@@ -68,7 +68,7 @@ impl Pipe {
         pause: Duration,
     ) -> Result<(), PipeStop> {
         let mut memo: FileMemo = match &self.live.position.memo {
-            Some(content) => wire::decode(&self.streams.load(content).await?)?,
+            Some(content) => shoal_stored::decode(&self.streams.load(content).await?)?,
             None => FileMemo::default(),
         };
         refuse_table(&*self.streams.files_for(&self.name, &self.live)?, folder).await?;
@@ -144,7 +144,8 @@ impl Pipe {
                 Err(reason) => bad.push(BadRecord { origin: name, record: None, reason }),
             }
         }
-        let stored = self.streams.objects.store_unlisted(&self.name, Format::Bytes, wire::encode(&*memo)?).await?;
+        let stored =
+            self.streams.objects.store_unlisted(&self.name, Format::Bytes, shoal_stored::encode(&*memo)?).await?;
         if let Some(last) = bad.last() {
             self.state.note_set_aside(bad.len(), &last.reason);
             // The same files after the same ones give the same memo.

@@ -29,9 +29,7 @@ impl Streams {
             Err(error) if rank == 0 => (&keepers[1..], ConnectorOwner::Nobody(error)),
             Err(_) => return ConnectorOwner::OtherPeer,
         };
-        // Keepers of an earlier release rank only among themselves, so they come first.
-        let asked = [&self.older_keepers(name), asked].concat();
-        if self.is_any_willing(&asked, definition).await { ConnectorOwner::OtherPeer } else { owner }
+        if self.is_any_willing(asked, definition).await { ConnectorOwner::OtherPeer } else { owner }
     }
 
     pub(super) async fn until_owner_changes(&self, name: &ObjectName, definition: &LiveDefinition) {

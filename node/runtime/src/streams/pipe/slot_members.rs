@@ -3,10 +3,12 @@
 use bytes::BytesMut;
 use futures::TryStreamExt;
 use futures::lock::MutexGuard;
+use serde::{Deserialize, Serialize};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_ports::Endpoint;
-use shoal_types::{Error, Etag, LiveDefinition, LiveKind, LiveRef, ObjectName, Result, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{Error, Etag, LiveDefinition, LiveKind, LiveRef, ObjectName, Result};
 
 use super::replica::is_mirror;
 use crate::streams::Streams;
@@ -18,6 +20,16 @@ const CHANGE_TRIES: usize = 100;
 /// The slot that a source shares; `None` for a source of 0.4.0, and for all that are no mirrors.
 pub(super) fn slot_of(source: &LiveDefinition) -> Option<&str> {
     source.options.get(Endpoint::SLOT).filter(|_| is_mirror(source)).map(String::as_str)
+}
+
+/// The content of the record of a slot.
+#[derive(Serialize, Deserialize)]
+struct SlotMembers {
+    sources: Vec<LiveRef>,
+}
+
+impl Stored for SlotMembers {
+    const KIND: Kind = Kind::SlotMembers;
 }
 
 impl Streams {
@@ -60,7 +72,9 @@ impl Streams {
             } else if members.is_empty() {
                 self.metadata.remove(&name, &unchanged.into(), true).await.map(drop)
             } else {
-                self.objects.put_record(name, wire::encode(&members)?, unchanged).await
+                self.objects
+                    .put_record(name, shoal_stored::encode(&SlotMembers { sources: members.clone() })?, unchanged)
+                    .await
             };
             if !matches!(written, Err(Error::Conflict { .. })) {
                 return written.map(|()| members);
@@ -72,7 +86,7 @@ impl Streams {
     async fn read_members(&self, slot: &str) -> Result<(Vec<LiveRef>, Option<Etag>)> {
         let Some(manifest) = self.metadata.read(&list_name(slot)?).await? else { return Ok((Vec::new(), None)) };
         let bytes: BytesMut = self.objects.read(&manifest, None).try_collect().await?;
-        Ok((wire::decode(&bytes)?, Some(manifest.etag)))
+        Ok((shoal_stored::decode::<SlotMembers>(&bytes)?.sources, Some(manifest.etag)))
     }
 }
 

@@ -65,7 +65,7 @@ async fn read_head(
         let Some(bytes) = read_chunk(chunk.id).await? else { return Ok(None) };
         content.extend_from_slice(&bytes);
     }
-    Ok(Head::decode(&content).ok())
+    Ok(shoal_stored::decode::<Head>(&content).ok())
 }
 
 #[cfg(test)]
@@ -86,7 +86,7 @@ mod tests {
             head.outbox.push_back(QueuedLetter { number: 1, letter });
             head.owner = sender;
         }
-        let content = head.encode().unwrap();
+        let content = shoal_stored::encode(&head).unwrap();
         let manifest = Manifest {
             bytes: content.len() as u64,
             etag: Etag("etag".into()),
@@ -98,7 +98,7 @@ mod tests {
             reading: None,
         };
         let key = RegisterKey::Object(SystemRecord::ActorHead.name(name).unwrap());
-        BackupRecord { key, value: wire::encode(&NameValue::Object(manifest)).unwrap() }
+        BackupRecord { key, value: shoal_stored::encode(&NameValue::object(manifest)).unwrap() }
     }
 
     #[tokio::test]

@@ -42,7 +42,7 @@ pub(super) trait Registers {
     async fn chunk(&self, id: ChunkId) -> Result<Option<Bytes>, Failure>;
 
     /// Returns `None` if the peer's release has no holds.
-    async fn change_holds(&self, change: &HoldChange) -> Result<Option<HoldReport>, Failure>;
+    async fn change_holds(&self, change: &HoldChange) -> Result<HoldReport, Failure>;
 }
 
 pub(super) struct MeshRegisters<'a> {
@@ -66,11 +66,8 @@ impl Registers for MeshRegisters<'_> {
         }
     }
 
-    async fn change_holds(&self, change: &HoldChange) -> Result<Option<HoldReport>, Failure> {
-        match persistently(|| self.client.change_actor_holds(change)).await {
-            Err(ClientError::Shoal(error)) if error.is(ErrorCode::UnknownRoute) => Ok(None),
-            report => Ok(Some(report?)),
-        }
+    async fn change_holds(&self, change: &HoldChange) -> Result<HoldReport, Failure> {
+        Ok(persistently(|| self.client.change_actor_holds(change)).await?)
     }
 }
 
@@ -246,7 +243,7 @@ async fn list_names(mesh: &impl Registers, prefix: &str) -> Result<Names, Failur
 }
 
 pub(super) fn live_of(value: &Bytes) -> Option<Box<Live>> {
-    if let Ok(NameValue::Live { live, .. }) = wire::decode(value) { Some(live) } else { None }
+    if let Ok(NameValue::Stream { live, .. }) = shoal_stored::decode(value) { Some(live) } else { None }
 }
 
 fn tables_of(names: &Names) -> BTreeSet<String> {

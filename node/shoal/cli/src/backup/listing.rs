@@ -70,12 +70,12 @@ fn entry_of(record: &BackupRecord) -> Result<Option<Entry>, Failure> {
     let (name, kind) = match (actor_name(&record.key), &value, &record.key) {
         (Some(actor), ..) => (actor, "actor"),
         _ if name.bucket() == BucketName::SYSTEM => return Ok(None),
-        (_, NameValue::Live { live, .. }, _) => (name.as_str(), live.definition.kind.as_str()),
+        (_, NameValue::Stream { live, .. }, _) => (name.as_str(), live.definition.kind.as_str()),
         (_, _, RegisterKey::Version(..)) => (name.as_str(), "version"),
         _ => (name.as_str(), "object"),
     };
     let size_and_time = match &value {
-        NameValue::Live { live, .. } => Some((live.stand_in().bytes, live.modified_ms)),
+        NameValue::Stream { live, .. } => Some((live.stand_in().bytes, live.modified_ms)),
         other => other.manifest().map(|manifest| (manifest.bytes, manifest.modified_ms)),
     };
     Ok(size_and_time.map(|(bytes, modified_ms)| Entry { name: name.to_owned(), kind, bytes, modified_ms }))

@@ -102,12 +102,12 @@ impl Selection {
         for mut record in records {
             let step = match (RecordClass::of(&record.key), record.name_value()?) {
                 (_, None) => Step::Buckets,
-                (_, Some(NameValue::Live { mut live, appends })) => {
+                (_, Some(NameValue::Stream { mut live, requests })) => {
                     let name = record.key.to_string();
                     if !self.prepare_stream(&name, &mut live, &mut plan)? {
                         continue;
                     }
-                    record.value = wire::encode(&NameValue::Live { live, appends })?;
+                    record.value = shoal_stored::encode(&NameValue::Stream { live, requests })?;
                     Step::Stream(stream_places.get(&name).copied().unwrap_or(0))
                 }
                 (Some(RecordClass::Secret), _) => Step::Secrets,
@@ -249,7 +249,7 @@ mod tests {
             inline: Some(Default::default()),
             reading: None,
         };
-        let value = wire::encode(&NameValue::Object(manifest)).unwrap();
+        let value = shoal_stored::encode(&NameValue::object(manifest)).unwrap();
         let key = |name: &str| RegisterKey::Object(name.to_owned().try_into().unwrap());
         let records = NAMES.map(|name| BackupRecord { key: key(name), value: value.clone() });
         Selection { only: only.map(Into::into), renamed: renamed.map(Into::into), ..Selection::default() }

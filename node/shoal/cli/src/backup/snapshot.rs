@@ -1,6 +1,6 @@
 //! A snapshot: all that a mesh had at one time, but the chunks.
 //!
-//! Its file is a BLAKE3 hash of the rest, and a frame that is compressed with Zstandard.
+//! Its file is a BLAKE3 hash of the rest, and a stored value that is compressed with Zstandard.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +8,7 @@ use bytes::Bytes;
 use chrono::{DateTime, NaiveDateTime};
 use serde::{Deserialize, Serialize};
 use shoal_runtime::{BackupRecord, RecordClass};
+use shoal_stored::{Kind, Stored};
 use shoal_types::{ChunkId, NameValue, RegisterKey, wire};
 
 use super::folder::{BackupFolder, SNAPSHOTS, WriteError};
@@ -24,6 +25,10 @@ pub(crate) struct Snapshot {
     /// What it lacks because the mesh had lost chunks of it.
     pub(crate) lost: Vec<String>,
     pub(crate) records: Vec<BackupRecord>,
+}
+
+impl Stored for Snapshot {
+    const KIND: Kind = Kind::Snapshot;
 }
 
 /// What the name of a snapshot's file says.
@@ -84,9 +89,10 @@ impl std::fmt::Display for SnapshotName {
 }
 
 impl Snapshot {
-    /// `None` if its file is damaged, unreadable or gone.
+    /// `None` if its file is damaged, unreadable or gone. A snapshot of a later release is an error.
     pub(crate) async fn read(folder: &BackupFolder, name: &SnapshotName) -> Result<Option<Self>, Failure> {
-        Ok(folder.read_long_file(&name.file()).await?.and_then(|file| Self::decode(&file)))
+        let file = folder.read_long_file(&name.file()).await?;
+        file.map_or(Ok(None), |file| Self::decode(&file))
     }
 
     pub(crate) async fn require(folder: &BackupFolder, name: &SnapshotName) -> Result<Self, Failure> {
@@ -104,14 +110,16 @@ impl Snapshot {
     }
 
     fn encode(&self) -> Result<Bytes, Failure> {
-        let packed = zstd::encode_all(&wire::encode(self)?[..], 0)
+        let packed = zstd::encode_all(&shoal_stored::encode(self)?[..], 0)
             .map_err(|error| Failure::request(format!("cannot compress the snapshot: {error}"), ""))?;
         Ok([blake3::hash(&packed).as_bytes(), &packed[..]].concat().into())
     }
 
-    fn decode(file: &[u8]) -> Option<Self> {
-        let (_, packed) = file.split_first_chunk().filter(|(hash, packed)| blake3::hash(packed) == **hash)?;
-        wire::decode(&zstd::decode_all(packed).ok()?).ok()
+    fn decode(file: &[u8]) -> Result<Option<Self>, Failure> {
+        let packed = file.split_first_chunk().filter(|(hash, packed)| blake3::hash(packed) == **hash);
+        let Some(value) = packed.and_then(|(_, packed)| zstd::decode_all(packed).ok()) else { return Ok(None) };
+        shoal_stored::check_version(Self::KIND, &value)?;
+        Ok(shoal_stored::decode(&value).ok())
     }
 }
 
@@ -132,7 +140,7 @@ impl Contents {
             contents.has_keys |= class == Some(RecordClass::Secret);
             let Some(value) = record.name_value()?.filter(|_| class == Some(RecordClass::Data)) else { continue };
             let (count, bytes) = match (&value, &record.key) {
-                (NameValue::Live { live, .. }, _) => (&mut contents.streams, Some(live.stand_in().bytes)),
+                (NameValue::Stream { live, .. }, _) => (&mut contents.streams, Some(live.stand_in().bytes)),
                 (_, RegisterKey::Version(..)) => (&mut contents.versions, value.manifest().map(|it| it.bytes)),
                 _ => (&mut contents.objects, value.manifest().map(|it| it.bytes)),
             };

@@ -11,8 +11,7 @@ use crate::{await_layout, fault_tolerance, stdout};
 
 Examples:
   shoal placement             how many members and zones may fail
-  shoal placement balanced    after all peers are upgraded to 0.6.0
-  shoal placement legacy      before a downgrade to 0.5.0")]
+  shoal placement balanced    spread names evenly over zones")]
 pub struct PlacementArgs {
     /// The rule to switch to. With balanced, no zone holds most of a name's members while other zones have room.
     rule: Option<Rule>,

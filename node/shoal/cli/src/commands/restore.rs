@@ -176,9 +176,7 @@ impl RestoreArgs {
         if restores_actors {
             let hold =
                 HoldChange::Place { id: format!("restore {prefix}"), kind: HoldKind::Restore, prefix: prefix.clone() };
-            if persistently(|| client.change_actor_holds(&hold)).await?.has_old_hosts {
-                say("warning: a peer runs a release before 0.6.0, and does not pause the actors that it hosts");
-            }
+            persistently(|| client.change_actor_holds(&hold)).await?;
         }
         let progress = transfer::progress(None).with_message("restoring");
         let loaded = load(&client, folder, &steps, is_without_keys, &progress).await;

@@ -5,7 +5,7 @@
 use datafusion::common::{Result, ScalarValue, internal_datafusion_err, internal_err};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use shoal_arrow::error::external;
-use shoal_engine::{Evaluator, RecordSyntax};
+use shoal_engine::{QueryEvaluator, RecordSyntax};
 use shoal_spark_functions::RecordFormat;
 use shoal_spark_plan::{Inference, Plan, Query, Question, RelationKind};
 
@@ -17,7 +17,7 @@ use crate::column::reference;
 use crate::resolver::Resolver;
 
 /// Returns the query with the schemas that it lacks, if it lacks any.
-pub(crate) async fn settle(query: &Query, evaluator: &dyn Evaluator) -> Result<Option<Query>> {
+pub(crate) async fn settle(query: &Query, evaluator: &dyn QueryEvaluator) -> Result<Option<Query>> {
     let mut known = Inference::default();
     for reader in &distinct_readers(&query.plan) {
         let Some(format) = format_to_infer(ReadSource::of(reader.kind, &query.settings)?) else { continue };
@@ -72,7 +72,7 @@ fn question(query: &Query, reader: &ReadingRelation<'_>, known: &Inference, ques
     Ok(Query { plan, root, settings: query.settings.clone(), write: None, title: "infer a schema".into() })
 }
 
-async fn answer(question: Query, evaluator: &dyn Evaluator) -> Result<Option<ScalarValue>> {
+async fn answer(question: Query, evaluator: &dyn QueryEvaluator) -> Result<Option<ScalarValue>> {
     let batches = evaluator.evaluate(question.to_source().map_err(external)?).await.map_err(external)?;
     let rows = batches.iter().find(|batch| batch.num_rows() > 0);
     rows.map(|rows| ScalarValue::try_from_array(rows.column(0), 0)).transpose()

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use datafusion::common::Result;
 use globset::{Glob, GlobMatcher};
-use shoal_engine::{Listing, partition_pairs};
+use shoal_engine::{FileChooser, partition_pairs};
 use shoal_spark_functions::error;
 use shoal_spark_plan::{Read, RelationKind, Settings, SparkType, StructField};
 use shoal_types::{Error, shown_url};
@@ -83,7 +83,7 @@ impl FileListing {
     }
 }
 
-impl Listing for FileListing {
+impl FileChooser for FileListing {
     fn selects(&self, pattern: &str, file: &str) -> bool {
         let is_reached = match &below(pattern, file).unwrap_or_default()[..] {
             [.., folder, _] => self.is_recursive || folder.contains('='),

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use datafusion::common::Result;
-use shoal_engine::{Codec, TableOptions, WriteFormat, WriteMode, WriteRequest};
+use shoal_engine::{TableOptions, WriteCodec, WriteFormat, WriteMode, WriteRequest};
 use shoal_spark_functions::{RecordFormat, error, refusal};
 use shoal_spark_plan::{Query, RelationKind, SaveMode, Settings, Write, WriteTarget, spark_error, table_option};
 use shoal_types::shown_url;
@@ -162,12 +162,12 @@ fn table_format(
 fn file_format(format: &str, mut options: OptionList, settings: &Settings) -> Result<(WriteFormat, WriteLayout)> {
     let (codec, compression) = (options.text("codec"), options.text("compression"));
     let codec = match (compression.or(codec).map(|name| name.to_lowercase()).as_deref(), format) {
-        (None | Some("snappy"), "parquet") => Codec::Snappy,
-        (None | Some("none" | "uncompressed"), _) => Codec::None,
-        (Some("gzip"), _) => Codec::Gzip,
-        (Some("zstd"), _) => Codec::Zstd,
-        (Some("lz4" | "lz4_raw"), "parquet") => Codec::Lz4,
-        (Some("brotli"), "parquet") => Codec::Brotli,
+        (None | Some("snappy"), "parquet") => WriteCodec::Snappy,
+        (None | Some("none" | "uncompressed"), _) => WriteCodec::None,
+        (Some("gzip"), _) => WriteCodec::Gzip,
+        (Some("zstd"), _) => WriteCodec::Zstd,
+        (Some("lz4" | "lz4_raw"), "parquet") => WriteCodec::Lz4,
+        (Some("brotli"), "parquet") => WriteCodec::Brotli,
         (Some(other), _) => {
             return Err(refusal(format!("writing {format} with the compression {other}"), "take gzip or zstd"));
         }

@@ -1,4 +1,4 @@
-//! The parts of a head that release 0.5.0 lacks.
+//! Schedules, jobs, dead letters, reply archives and removal.
 
 use super::super::budget::JOBS_MAX;
 use super::*;
@@ -32,7 +32,7 @@ fn run_with(head: &mut Head, outcome: &Outcome, fill: impl FnOnce(&mut Turn)) ->
     let outcomes = progress.into_outcomes();
     let (count, mut finished) = (outcomes.len(), turn.finish(head.stored_state(), outcomes));
     if let Some(next) = finished.next.take() {
-        *head = Head::decode(&next.encode().unwrap()).unwrap();
+        *head = shoal_stored::decode::<Head>(&shoal_stored::encode(&next).unwrap()).unwrap();
     }
     (count, finished)
 }
@@ -46,12 +46,12 @@ fn call(head: &mut Head, caller: u8, outcome: &Outcome) {
 fn the_outcome_of_a_job_is_taken_once_and_only_for_its_present_attempt() {
     let mut head = new_head();
     call(&mut head, 1, &with(Effects { jobs: vec![job()], ..Effects::default() }));
-    let number = *head.extension.jobs.keys().next().unwrap();
+    let number = *head.jobs.keys().next().unwrap();
     let done = JobEnd::Outcome(Ok(Vec::new()));
     let ends = [(0, &JobEnd::Retry), (0, &done), (0, &JobEnd::Retry), (1, &done), (1, &done)];
     let end = |(attempt, end)| run_with(&mut head, &with(Effects::default()), |it| it.end_job(number, attempt, end)).0;
     assert_eq!(ends.map(end), [0, 0, 0, 1, 0]);
-    assert!(!head.is_extended() && head.due_ms(true).is_none());
+    assert!(head.jobs.is_empty() && head.due_ms(true).is_none());
 }
 
 #[test]
@@ -67,16 +67,16 @@ fn a_repeating_alarm_survives_an_exception_a_crash_and_the_end_of_its_key() {
     assert_eq!(ring(&raised, None), Some(1_600));
     assert_eq!(ring(&Outcome::failed(Error::Cancelled), None), Some(1_600));
     assert_eq!(ring(&raised, Some("the key was removed")), None);
-    assert!(head.extension.suspended_alarm.is_some() && head.extension.schedule.is_some());
+    assert!(head.suspended_alarm.is_some() && head.schedule.is_some());
     call(&mut head, 1, &with(Effects { alarm: AlarmChange::Cancel, ..Effects::default() }));
-    assert!(!head.is_extended());
+    assert!(head.suspended_alarm.is_none() && head.schedule.is_none());
 }
 
 #[test]
 fn dead_letters_are_bounded_and_each_retry_runs_one_once() {
     let (mut head, failed) = (new_head(), Outcome::failed(Error::Cancelled));
     run_with(&mut head, &failed, |turn| turn.add_delivery(&letters(0..1_010, b"a"), &Caller::Owner));
-    let queue = &head.extension.dead_letters;
+    let queue = &head.dead_letters;
     assert_eq!((queue.entries.len(), queue.evicted, queue.entries[0].has_changed_state), (1_000, 10, Some(false)));
 
     let ids = [queue.entries[0].id, queue.entries[1].id, queue.entries[0].id];
@@ -86,7 +86,7 @@ fn dead_letters_are_bounded_and_each_retry_runs_one_once() {
     for (numbers, bytes) in [(2_000..2_009, 200_000), (2_009..2_010, 300_000)] {
         run_with(&mut head, &failed, |turn| turn.add_delivery(&letters(numbers, &vec![0; bytes]), &Caller::Owner));
     }
-    let kept: Vec<_> = head.extension.dead_letters.entries.iter().map(|letter| letter.message.is_some()).collect();
+    let kept: Vec<_> = head.dead_letters.entries.iter().map(|letter| letter.message.is_some()).collect();
     assert_eq!(kept, [true, true, true, true, true, false]);
 }
 
@@ -132,7 +132,7 @@ fn idle_callers_leave_the_head_and_their_batches_still_count_once() {
             archives.insert(u64::from(turn), archive);
         }
     }
-    assert!(head.encode().unwrap().len() < 200 && archives.len() == 3, "{head:?}");
+    assert!(shoal_stored::encode(&head).unwrap().len() < 200 && archives.len() == 3, "{head:?}");
     assert!(head.archives_to_search(&batch(&head, 0, u64::MAX, "")).is_empty());
 
     let oldest = head.archives_to_search(&first).last().unwrap().id;
@@ -151,8 +151,8 @@ fn idle_callers_leave_the_head_and_their_batches_still_count_once() {
 }
 
 #[test]
-fn a_head_keeps_the_old_format_while_an_old_peer_may_host_it() {
-    let mut turn = Turn::new(&name("b/x"), &new_head(), 1);
+fn a_turn_may_start_jobs_up_to_its_limit_repeat_an_alarm_or_remove_its_actor() {
+    let turn = Turn::new(&name("b/x"), &new_head(), 1);
     let allows = |turn: &Turn, effects: Effects| turn.budget().after(&name("b/x"), b"", &[with(effects)]).is_ok();
     assert!(!allows(&turn, Effects { jobs: vec![job(); JOBS_MAX + 1], ..Effects::default() }));
     let new_effects = [
@@ -160,16 +160,7 @@ fn a_head_keeps_the_old_format_while_an_old_peer_may_host_it() {
         Effects { removes_actor: true, ..Effects::default() },
         Effects { alarm: AlarmChange::Repeat(Schedule::Interval { ms: 100 }), ..Effects::default() },
     ];
-    assert_eq!(new_effects.clone().map(|effects| allows(&turn, effects)), [true; 3]);
-    turn.keep_old_format();
-    assert_eq!(new_effects.map(|effects| allows(&turn, effects)), [false; 3]);
-
-    turn.add_delivery(&letters(1..2, b"a"), &Caller::Owner);
-    let state = State { bytes: "state".into(), layout: "layout".into() };
-    assert_eq!(
-        turn.finish(state, vec![Outcome::failed(Error::Cancelled)]).next.map(|it| it.is_extended()),
-        Some(false)
-    );
+    assert_eq!(new_effects.map(|effects| allows(&turn, effects)), [true; 3]);
 }
 
 #[test]
@@ -192,5 +183,5 @@ fn an_unsent_letter_keeps_the_key_of_the_call_that_has_sent_it() {
         run_with(&mut head, &sends, |turn| turn.delivered(&to, last, None));
     }
     assert_eq!(sent, [(narrow.clone(), 2), (Caller::Owner, 1), (narrow, 1)]);
-    assert!(head.extension.letter_owners.is_empty());
+    assert!(head.letter_owners.is_empty());
 }

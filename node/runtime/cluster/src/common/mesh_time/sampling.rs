@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::select;
 use futures::{FutureExt, StreamExt, stream};
 use shoal_messages::{Call, Reply};
-use shoal_types::{PeerId, Request, Response, Result};
+use shoal_types::{PeerId, Result};
 
 use super::estimate::{Company, Sample};
 use crate::common::background::record_round;
@@ -125,15 +125,10 @@ impl Node {
         self.require_not_given_up(peer)?;
         let asked = self.ports.clock.now();
         let answer = self.ports.transport.call(peer, Call::Time.encode()?, self.config.timing.call).await?;
-        if let Reply::Time { machine_ms, agreed_ms } = Reply::decode(&answer)? {
-            return Ok(Sample { asked, answered: self.ports.clock.now(), machine_ms, agreed_ms });
-        }
-        // Releases before 0.6.0 report their clocks only in an examination.
-        let asked = self.ports.clock.now();
-        let Response::Examined(examined) = self.call(peer, Request::Examine { addresses: Vec::new() }).await? else {
+        let Reply::Time { machine_ms, agreed_ms } = Reply::decode(&answer)? else {
             return Err(self.unexpected("a request for the time"));
         };
-        Ok(Sample { asked, answered: self.ports.clock.now(), machine_ms: examined.wall_ms, agreed_ms: None })
+        Ok(Sample { asked, answered: self.ports.clock.now(), machine_ms, agreed_ms })
     }
 
     /// Returns when more than `known` sources are live, if so few cannot outvote a wrong clock.

@@ -18,12 +18,12 @@ const SEEN_MAX: usize = 256;
 /// A peer outlives a diverged one only if it has run longer by this much, which covers the message's way.
 const SENIORITY_MS_MIN: u64 = 1_000;
 
-/// The other member's side of a comparison. A peer of 0.5.0 sends either its history or its mark of this peer.
+/// The other member's side of a comparison.
 struct Testimony<'a> {
-    history: Option<&'a PromiseHistory>,
+    history: &'a PromiseHistory,
     /// The latest mark that it has of this peer.
     seen: Option<PromiseMark>,
-    uptime_ms: Option<u64>,
+    uptime_ms: u64,
 }
 
 impl Consensus {
@@ -34,19 +34,19 @@ impl Consensus {
         history: &PromiseHistory,
         mut alive: Vec<PeerId>,
         seen: Option<PromiseMark>,
-        uptime_ms: Option<u64>,
+        uptime_ms: u64,
     ) -> Reply {
         alive.truncate(WITNESSES);
         self.members.look(|table| alive.retain(|peer| table.entries.get(peer).is_some_and(|entry| !entry.is_gone())));
         // A former member may remember what a restore of all others has undone.
         let is_member = self.is_member(from);
-        let testimony = Testimony { history: Some(history), seen: seen.filter(|_| is_member), uptime_ms };
+        let testimony = Testimony { history, seen: seen.filter(|_| is_member), uptime_ms };
         let agrees = self.compare(from, self.mark_of(from), &testimony);
-        if let Some(link) = self.witnesses.link(from).filter(|_| agrees && is_member && uptime_ms.is_some()) {
+        if let Some(link) = self.witnesses.link(from).filter(|_| agrees && is_member) {
             link.agrees.store(true, Relaxed);
         }
         let history = lock(&self.witnesses.note).history.clone();
-        Reply::Witness { seen: self.mark_of(from), alive, history: Some(history), uptime_ms: Some(self.uptime_ms()) }
+        Reply::Witness { seen: self.mark_of(from), alive, history, uptime_ms: self.uptime_ms() }
     }
 
     /// Compares histories with a peer, and fails unless they agree. Returns those of `witnesses` that live.
@@ -57,19 +57,14 @@ impl Consensus {
         let known = self.mark_of(peer);
         let history = lock(&self.witnesses.note).history.clone();
         let reported = history.last();
-        let call =
-            Call::Witness { history, witnesses: witnesses.to_vec(), seen: known, uptime_ms: Some(self.uptime_ms()) };
+        let call = Call::Witness { history, witnesses: witnesses.to_vec(), seen: known, uptime_ms: self.uptime_ms() };
         let reply = self.ports.transport.call(peer, call.encode()?, self.config.timing.call).await?;
-        let alive = match Reply::decode(&reply)? {
-            Reply::Witness { seen, alive, history, uptime_ms } => {
-                if !self.compare(peer, known, &Testimony { history: history.as_ref(), seen, uptime_ms }) {
-                    return Err(self.not_ready(&format!("its history differs from that of peer {}", peer.short())));
-                }
-                alive
-            }
-            // An earlier release is no witness.
-            _ => Vec::new(),
+        let Reply::Witness { seen, alive, history, uptime_ms } = Reply::decode(&reply)? else {
+            return Err(self.unexpected("a comparison of histories"));
         };
+        if !self.compare(peer, known, &Testimony { history: &history, seen, uptime_ms }) {
+            return Err(self.not_ready(&format!("its history differs from that of peer {}", peer.short())));
+        }
         if let Some(link) = link {
             link.agrees.store(true, Relaxed);
             *lock(&link.reported) = reported;
@@ -93,13 +88,13 @@ impl Consensus {
             return true;
         }
         let we_lack = theirs.seen.is_some_and(|mark| !lock(&self.witnesses.note).history.contains(mark));
-        let they_lack = known.zip(theirs.history).is_some_and(|(mark, history)| !history.contains(mark));
+        let they_lack = known.is_some_and(|mark| !theirs.history.contains(mark));
         match (we_lack, they_lack) {
-            (false, false) => theirs.history.into_iter().for_each(|history| self.remember_mark(peer, history)),
+            (false, false) => self.remember_mark(peer, theirs.history),
             // They find that out from the same exchange.
             (false, true) => {}
             (true, false) => self.stop_as_forgetful(peer),
-            (true, true) => self.yield_unless_senior(peer, theirs.uptime_ms.unwrap_or_default()),
+            (true, true) => self.yield_unless_senior(peer, theirs.uptime_ms),
         }
         !we_lack && !they_lack
     }

@@ -1,7 +1,7 @@
 //! Remembers how far the slow scrub is: a machine that is switched off each night would
 //! otherwise read the same copies each day.
 //!
-//! The note is a frame (`wire::encode`) of a [`ScrubCheckpoint`]. One that is missing
+//! The note is a stored [`ScrubCheckpoint`]. One that is missing
 //! or unreadable means the beginning.
 
 use std::sync::Arc;
@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use shoal_ports::Store;
-use shoal_types::{ChunkId, LastScrub, Result, wire};
+use shoal_stored::{Kind, Stored};
+use shoal_types::{ChunkId, LastScrub, Result};
 
 use crate::repair::Repair;
 
@@ -26,13 +27,17 @@ pub(super) struct ScrubCheckpoint {
     pub(super) pass: LastScrub,
 }
 
+impl Stored for ScrubCheckpoint {
+    const KIND: Kind = Kind::ScrubCheckpoint;
+}
+
 impl ScrubCheckpoint {
     fn of(store: &dyn Store) -> Result<Self> {
-        store.note_get(NOTE)?.map_or_else(|| Ok(Self::default()), |note| wire::decode(&note))
+        store.note_get(NOTE)?.map_or_else(|| Ok(Self::default()), |note| shoal_stored::decode(&note))
     }
 
     fn put(self, store: &dyn Store) -> Result<()> {
-        store.note_put(NOTE, &wire::encode(&self)?)
+        store.note_put(NOTE, &shoal_stored::encode(&self)?)
     }
 }
 

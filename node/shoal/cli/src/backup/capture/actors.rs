@@ -44,18 +44,9 @@ async fn while_held(
 ) -> Result<Names, Failure> {
     for _ in 0..ROUNDS {
         let id = format!("backup-{:016x}", rand::random::<u64>());
-        let placed = mesh.change_holds(&HoldChange::Place { id: id.clone(), kind, prefix: String::new() }).await?;
-        if kind == HoldKind::Letters && placed.as_ref().is_none_or(|report| report.has_old_hosts) {
-            say(
-                "warning: a peer runs a release before 0.6.0, so the snapshot may lose or repeat messages between actors",
-            );
-        }
-        if placed.is_none() {
-            return read().await;
-        }
+        mesh.change_holds(&HoldChange::Place { id: id.clone(), kind, prefix: String::new() }).await?;
         let renewal = HoldChange::Renew { id: id.clone() };
-        let renew =
-            async || Ok::<_, Failure>(mesh.change_holds(&renewal).await?.is_some_and(|report| report.is_changed));
+        let renew = async || Ok::<_, Failure>(mesh.change_holds(&renewal).await?.is_changed);
         let until_expired = async {
             loop {
                 tokio::time::sleep(RENEW_EVERY).await;

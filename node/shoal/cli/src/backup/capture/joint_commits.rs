@@ -113,7 +113,7 @@ async fn prerequisites(
 
 /// An entry that is lost, or that another engine has written, is no part of a commit to several tables.
 async fn read_commit_info(mesh: &impl Registers, value: &Bytes) -> Result<CommitInfo, Failure> {
-    let value = wire::decode::<NameValue>(value).ok();
+    let value = shoal_stored::decode::<NameValue>(value).ok();
     let Some(manifest) = value.as_ref().and_then(NameValue::manifest) else { return Ok(CommitInfo::default()) };
     let mut start = BytesMut::from(manifest.inline.as_deref().unwrap_or_default());
     for chunk in &manifest.chunks {

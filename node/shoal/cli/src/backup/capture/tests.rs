@@ -34,7 +34,7 @@ fn stream(kind: LiveKind, position: u64) -> Bytes {
         definition.options = [("connector", "delta"), ("table", TABLE)].map(|(a, b)| (a.into(), b.into())).into();
     }
     let live = Box::new(Live { version: position, ..Live::new(1, definition) });
-    wire::encode(&NameValue::Live { live, appends: AppliedRequests::default() }).unwrap()
+    shoal_stored::encode(&NameValue::Stream { live, requests: AppliedRequests::default() }).unwrap()
 }
 
 impl BusyMesh {

@@ -61,7 +61,7 @@ impl Backup {
             reading: None,
         };
         let key = RegisterKey::Object(ObjectName::new("b/x").unwrap());
-        let records = vec![BackupRecord { key, value: wire::encode(&NameValue::Object(manifest)).unwrap() }];
+        let records = vec![BackupRecord { key, value: shoal_stored::encode(&NameValue::object(manifest)).unwrap() }];
         let lost = lost.iter().map(ToString::to_string).collect();
         Snapshot { records, lost, ..Snapshot::default() }.write(&self.folder, &snapshot(number)).await.unwrap();
     }

@@ -51,9 +51,7 @@ pub(crate) fn pause_of(prefix: &str) -> HoldChange {
 impl PauseArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
         let prefix = self.scope.prefix();
-        if self.scope.change(&pause_of(prefix)).await?.has_old_hosts {
-            say("warning: a peer runs a release before 0.6.0, and does not pause the actors that it hosts");
-        }
+        self.scope.change(&pause_of(prefix)).await?;
         say(format!("paused {}", describe(prefix)));
         Ok(())
     }
