@@ -361,14 +361,16 @@ impl<'a> Catalog<'a> {
 pub(crate) fn half_dropped(name: &TableName) -> Error {
     let sql = name.as_sql();
     Error::not_found(
-        ErrorCode::UndefinedTable.message(&[&name]) + ": it is being dropped or undropped, or renamed",
+        format!("there is no table {name}: it is being dropped or undropped, or renamed"),
         format!(
             "if that was interrupted, finish it with DROP TABLE {sql} or UNDROP TABLE {sql}; \
              a rename is finished when a key that may write both names reads one"
         ),
     )
+    .with_code(ErrorCode::UndefinedTable)
 }
 
 pub(crate) fn no_table(name: &TableName) -> Error {
-    Error::not_found(ErrorCode::UndefinedTable.message(&[&name]), "see what there is with: SHOW TABLES")
+    Error::not_found(format!("there is no table {name}"), "see what there is with: SHOW TABLES")
+        .with_code(ErrorCode::UndefinedTable)
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 use shoal_ports::Planning;
 use shoal_sql::{ScriptJob, ScriptStatement, Session};
-use shoal_types::{Error, JobPlan, QuerySource, Result};
+use shoal_types::{Error, ErrorCode, JobPlan, QuerySource, Result};
 
 use crate::planner::Planner;
 use crate::statements::plan_source;
@@ -101,19 +101,22 @@ impl ScriptRun<'_> {
         let place = format!("statement {} (line {line})", index + 1);
         if error.is_unknown_outcome() {
             let hint = "the statements before it are done; look at DESCRIBE HISTORY of its table";
-            return Error::invalid(format!("{error}, in {place}"), hint);
+            return error.reworded(format!("{error}, in {place}")).with_hint(hint);
         }
         let is_rolled_back = self.session.transaction.is_some() && self.send(ROLLBACK_INDEX, "ROLLBACK").await;
         self.session.abandon_transaction();
         self.discard_temporary().await;
         let place = if is_rolled_back { format!("{place}, whose transaction is rolled back") } else { place };
         let (what, hint) = (format!("{place}: {error}"), error.hint());
-        match error {
+        // The script's own job is not superseded if that of a statement is.
+        let code = error.code().filter(|code| *code != ErrorCode::Superseded);
+        let error = match error {
             Error::NotFound { .. } => Error::not_found(what, hint),
             Error::Forbidden { .. } => Error::forbidden(what, hint),
-            Error::Conflict { name, found } => Error::Conflict { name, found: format!("{place}: {found}") },
+            Error::Conflict { name, found, .. } => Error::conflict(name, format!("{place}: {found}")),
             _ => Error::invalid(what, hint),
-        }
+        };
+        error.with_code(code)
     }
 
     /// Deletes the temporary tables that the script has made.

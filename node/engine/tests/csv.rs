@@ -219,7 +219,7 @@ async fn a_file_that_cannot_be_read_is_told_with_the_line_and_the_remedy() {
         assert!(told.contains(what) && remedy.contains(hint), "{error:?}");
     }
     let error = refusal(&[("b/t.csv", b"a\n1\n")], "SELECT * FROM read_csv('b/t.csv', colour => 'red')").await;
-    assert!(matches!(&error, Error::Invalid { what, hint } if what.contains("'colour'") && hint.contains("delim")));
+    assert!(matches!(&error, Error::Invalid { what, hint, .. } if what.contains("'colour'") && hint.contains("delim")));
 }
 
 #[tokio::test]

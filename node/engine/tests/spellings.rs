@@ -8,7 +8,7 @@ const AMERICAN: &[u8] = b"id,day\n1,02/21/2025\n2,11/30/2024\n3,03/04/2025\n4,\n
 
 async fn refused(text: &str, sql: &str) -> String {
     match refusal(&[("b/t.csv", text.as_bytes())], sql).await {
-        Error::BadData { what, hint, .. } | Error::Invalid { what, hint } => format!("{what}; {hint}"),
+        Error::BadData { what, hint, .. } | Error::Invalid { what, hint, .. } => format!("{what}; {hint}"),
         other => panic!("{sql}: {other:?}"),
     }
 }

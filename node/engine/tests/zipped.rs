@@ -51,7 +51,7 @@ fn workbook(rows: &[&str]) -> Vec<u8> {
 
 async fn refused(name: &str, bytes: &[u8], from: &str) -> String {
     match refusal(&[(name, bytes)], &format!("SELECT * FROM {from}")).await {
-        Error::BadData { what, hint, .. } | Error::NotFound { what, hint } => format!("{what}; {hint}"),
+        Error::BadData { what, hint, .. } | Error::NotFound { what, hint, .. } => format!("{what}; {hint}"),
         other => panic!("{from}: {other:?}"),
     }
 }

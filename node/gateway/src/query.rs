@@ -35,12 +35,9 @@ impl<Q: RouteParameters, S: Sync> FromRequestParts<S> for QueryString<Q> {
         let is_known = |name: &str| Q::USAGE.iter().any(|usage| usage.split('=').next() == Some(name));
         if let Some((unknown, _)) = pairs.0.iter().find(|(name, _)| !is_known(name)) {
             let shown: String = unknown.chars().take(80).filter(|c| !c.is_control()).collect();
-            let what = ErrorCode::UnknownParameter.message(&[
-                &parts.method,
-                &parts.uri.path().trim_start_matches('/'),
-                &shown,
-            ]);
-            return Err(Error::invalid(what, hint(Q::USAGE)).into());
+            let what =
+                format!("{} /{} takes no parameter '{shown}'", parts.method, parts.uri.path().trim_start_matches('/'));
+            return Err(Error::invalid(what, hint(Q::USAGE)).with_code(ErrorCode::UnknownParameter).into());
         }
         let Query(asked) = query(parts, Q::USAGE)?;
         Ok(Self(asked))

@@ -86,9 +86,10 @@ pub(crate) fn status_of(error: &Error) -> StatusCode {
 /// The answer where there is no route.
 pub(crate) async fn no_route(uri: Uri) -> ErrorReply {
     Error::not_found(
-        ErrorCode::UnknownRoute.message(&[&uri.path().trim_start_matches('/')]),
+        format!("there is nothing at /{}", uri.path().trim_start_matches('/')),
         "the routes are under /v1: status, health, scrub, objects, manifests, jobs, sql, run",
     )
+    .with_code(ErrorCode::UnknownRoute)
     .into()
 }
 
@@ -105,13 +106,12 @@ mod tests {
     /// A client takes 412 for a change that was not made.
     #[test]
     fn a_change_that_may_have_been_made_is_not_told_as_a_condition_that_did_not_hold() {
-        let conflict = |found: &str| Error::Conflict { name: "b/k".into(), found: found.into() };
-        for (found, status) in [
-            ("it has ETag 7", StatusCode::PRECONDITION_FAILED),
-            (Error::IN_DOUBT, StatusCode::GATEWAY_TIMEOUT),
-            (Error::LOST_SIGHT_OF, StatusCode::GATEWAY_TIMEOUT),
+        for (code, status) in [
+            (None, StatusCode::PRECONDITION_FAILED),
+            (Some(ErrorCode::UnknownOutcome), StatusCode::GATEWAY_TIMEOUT),
+            (Some(ErrorCode::LostSightOf), StatusCode::GATEWAY_TIMEOUT),
         ] {
-            let error = conflict(found);
+            let error = Error::conflict("b/k", "others").with_code(code);
             assert_eq!(status_of(&error), status);
             assert_eq!(status_of(&Error::exhausted("0.0", 2, error)), status);
         }

@@ -291,9 +291,7 @@ fn open_directory(dir: &Path, memory_bytes: u64, replicas: Option<u32>) -> Resul
     DataDir(dir).create()?;
     // The lock of the disk ensures that no other process is this peer.
     let disk = host::open_disk(dir, DiskOptions::default()).map_err(|error| match error {
-        Error::Invalid { what, .. } => {
-            Error::invalid(what, "give each peer of a machine a MeshBuilder::dir of its own")
-        }
+        Error::Invalid { .. } => error.with_hint("give each peer of a machine a MeshBuilder::dir of its own"),
         other => other,
     })?;
     let own = PeerStore::open(dir, disk, memory_bytes)?;

@@ -31,7 +31,7 @@ impl Mesh {
         let name = ObjectName::new(name)?.for_clients()?;
         let broadcast = || async {
             let object = self.peer.stat(name.clone()).await.map_err(|error| match error {
-                Error::NotFound { what, .. } => Error::not_found(what, "see what there is with Mesh::list"),
+                error @ Error::NotFound { .. } => error.with_hint("see what there is with Mesh::list"),
                 other => other,
             })?;
             object.require_object(name.as_str())?;

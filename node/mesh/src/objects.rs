@@ -128,7 +128,7 @@ impl MeshParts {
 
     pub async fn get_stream(&self, name: &str) -> Result<Body> {
         match self.peer.get(object_name(name)?, None).await {
-            Err(Error::NotFound { what, .. }) => Err(Error::not_found(what, "see what there is with Mesh::list")),
+            Err(error @ Error::NotFound { .. }) => Err(error.with_hint("see what there is with Mesh::list")),
             found => Ok(found?.1),
         }
     }

@@ -7,9 +7,6 @@ use crate::statement::Sql;
 
 pub(crate) type Result<T, E = PgError> = std::result::Result<T, E>;
 
-/// The message for a prepared statement whose columns are no longer those that were described.
-pub(crate) const STALE_STATEMENT: &str = "cached plan must not change result type";
-
 /// The SQLSTATEs that the protocol itself gives.
 pub(crate) mod state {
     pub(crate) const WARNING: &str = "01000";
@@ -51,11 +48,13 @@ pub(crate) struct PgError {
     pub position: Option<usize>,
     /// Whether it ends the connection.
     pub is_fatal: bool,
+    /// The routine of PostgreSQL that raises this error, if clients act on it.
+    pub routine: &'static str,
 }
 
 impl PgError {
     pub(crate) fn new(state: &'static str, message: impl Into<String>) -> Self {
-        Self { state, message: message.into(), hint: String::new(), position: None, is_fatal: false }
+        Self { state, message: message.into(), hint: String::new(), position: None, is_fatal: false, routine: "" }
     }
 
     pub(crate) fn protocol(message: impl Into<String>) -> Self {
@@ -64,6 +63,13 @@ impl PgError {
 
     pub(crate) fn unsupported(what: impl std::fmt::Display, hint: &str) -> Self {
         Self::new(state::NOT_SUPPORTED, format!("{what} is not supported")).hint(hint)
+    }
+
+    /// Refuses a prepared statement whose columns are no longer those that were described.
+    pub(crate) fn stale_statement() -> Self {
+        let error = Self::new(state::NOT_SUPPORTED, "cached plan must not change result type");
+        // JDBC and asyncpg prepare a statement again if they see this routine.
+        Self { routine: "RevalidateCachedQuery", ..error.hint("prepare the statement again") }
     }
 
     pub(crate) fn limit(message: String, hint: &str) -> Self {

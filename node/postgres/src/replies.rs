@@ -3,7 +3,7 @@
 use bytes::BufMut;
 
 use crate::encode::Formats;
-use crate::error::{PgError, STALE_STATEMENT};
+use crate::error::PgError;
 use crate::rows::Column;
 
 /// The most characters of a field of an error. libpq takes a long one for garbage while it connects.
@@ -128,9 +128,7 @@ impl Replies {
 
     fn report(&mut self, kind: u8, severity: &str, error: &PgError) {
         let position = error.position.map(|at| at.to_string()).unwrap_or_default();
-        // JDBC and asyncpg prepare a statement again if they see this routine.
-        let routine = if error.message == STALE_STATEMENT { "RevalidateCachedQuery" } else { "" };
-        let fields = [severity, severity, error.state, &error.message, &error.hint, &position, routine];
+        let fields = [severity, severity, error.state, &error.message, &error.hint, &position, error.routine];
         self.message(kind, |out| {
             for (code, text) in b"SVCMHPR".iter().zip(fields).filter(|(_, text)| !text.is_empty()) {
                 out.push(*code);

@@ -6,7 +6,7 @@ use arrow::array::{ArrayRef, RecordBatch};
 use arrow::datatypes::{FieldRef, Schema};
 use shoal_sql::postgres::{ColumnType, PgType};
 
-use crate::error::{PgError, Result, STALE_STATEMENT, state};
+use crate::error::{PgError, Result};
 use crate::job::Job;
 
 /// How much a cursor reads ahead. A shorter answer holds no place among the peer's running jobs.
@@ -85,7 +85,7 @@ impl Rows {
             }
         };
         if self.columns.len() != told.len() || !self.columns.iter().zip(told).enumerate().all(fits) {
-            return Err(PgError::new(state::NOT_SUPPORTED, STALE_STATEMENT).hint("prepare the statement again"));
+            return Err(PgError::stale_statement());
         }
         self.columns = told.to_vec();
         Ok(())

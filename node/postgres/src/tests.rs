@@ -138,7 +138,7 @@ fn only_inserts_that_read_nothing_are_joined() {
 
 #[test]
 fn an_unknown_outcome_is_no_conflict_to_retry() {
-    use shoal_types::Error;
-    let conflict = |found: &str| PgError::from(Error::Conflict { name: "t".into(), found: found.into() }).state;
-    assert_eq!([conflict("another version"), conflict(Error::IN_DOUBT)], ["40001", "40003"]);
+    use shoal_types::{Error, ErrorCode};
+    let conflict = |code: Option<ErrorCode>| PgError::from(Error::conflict("t", "others").with_code(code)).state;
+    assert_eq!([conflict(None), conflict(Some(ErrorCode::UnknownOutcome))], ["40001", "40003"]);
 }

@@ -84,7 +84,7 @@ impl ErrorReporter {
 pub(crate) fn retry_if_cut_off(error: Error) -> Error {
     match error {
         Error::NoQuorum { .. } | Error::NotReady { .. } | Error::Timeout { .. } | Error::Unreachable { .. } => {
-            Error::invalid(format!("[{MESH_UNAVAILABLE}] {error}"), error.hint())
+            error.reworded(format!("[{MESH_UNAVAILABLE}] {error}"))
         }
         other => other,
     }
@@ -107,7 +107,7 @@ pub(crate) fn message(error: &Error) -> String {
         Error::Cancelled => ("The operation was cancelled.".into(), String::new()),
         _ => (error.to_string(), error.hint()),
     };
-    let text = match classes::of_engine_error(error, &text).filter(|_| error_class(&text).is_none()) {
+    let text = match classes::of_engine_error(error).filter(|_| error_class(&text).is_none()) {
         Some(class) => format!("[{class}] {text}"),
         None => text,
     };

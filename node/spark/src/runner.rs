@@ -136,11 +136,9 @@ fn is_skipped_write(answer: &RecordBatch) -> bool {
 
 /// Replaces the advice to repeat a write under its request id, which a Spark program cannot give.
 fn without_request_id(error: Error) -> Error {
-    match &error {
-        Error::Invalid { what, .. } if error.is_unknown_outcome() => {
-            Error::invalid(what, "before you write again, look at the output, or at DESCRIBE HISTORY of the table")
-        }
-        _ => error,
+    match error.is_unknown_outcome() {
+        true => error.with_hint("before you write again, look at the output, or at DESCRIBE HISTORY of the table"),
+        false => error,
     }
 }
 

@@ -6,7 +6,7 @@ use chrono::TimeZone;
 use chrono_tz::Tz;
 use croner::parser::{CronParser, FixedTimeRule, Year};
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 const INTERVAL_MS_MIN: u64 = 100;
 const INTERVAL_MS_MAX: u64 = 30 * 366 * 86_400_000;
@@ -46,6 +46,7 @@ fn next_match(pattern: &str, zone: &str, after_ms: u64) -> Result<u64> {
     };
     let zone: Tz = zone.parse().map_err(|_| {
         Error::invalid(format!("there is no time zone {:?}", shown(zone)), "give a name such as UTC or Europe/Oslo")
+            .with_code(ErrorCode::UndefinedTimeZone)
     })?;
     if pattern.len() > PATTERN_BYTES_MAX || !pattern.is_ascii() {
         return Err(refuse(&format_args!("it must have at most {PATTERN_BYTES_MAX} ASCII characters")));

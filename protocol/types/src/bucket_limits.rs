@@ -113,9 +113,6 @@ impl ExpiryRule {
 }
 
 impl Error {
-    /// The text of a write that a quota refuses begins with this.
-    pub const OVER_QUOTA: &str = "the quota is used up";
-
     /// Whether a bucket's quota has refused a write.
     pub fn is_over_quota(&self) -> bool {
         matches!(self, Self::Invalid { .. }) && self.is(crate::ErrorCode::OverQuota)

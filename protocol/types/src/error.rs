@@ -19,13 +19,13 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 pub enum Error {
     /// The request is not valid: a name, an option, a query.
     #[error("{what}")]
-    Invalid { what: String, hint: String },
+    Invalid { what: String, hint: String, code: Option<ErrorCode> },
     /// It does not exist.
     #[error("{what}")]
-    NotFound { what: String, hint: String },
+    NotFound { what: String, hint: String, code: Option<ErrorCode> },
     /// A conditional write found another version.
     #[error("'{name}' is not what was expected: {found}")]
-    Conflict { name: String, found: String },
+    Conflict { name: String, found: String, code: Option<ErrorCode> },
     /// User data that is not valid in its format.
     #[error("{object}: {what}")]
     BadData { object: String, what: String, hint: String },
@@ -110,17 +110,32 @@ pub enum ErrorClass {
 }
 
 impl Error {
-    /// The hint of an [`Error::Invalid`] whose task is tried again: its process was killed from outside.
-    /// If all attempts end so, the job fails with that error, which clients do not retry.
-    pub const KILLED_PROCESS_HINT: &str =
-        "the machine may have run out of memory: run fewer tasks at once, or smaller ones";
-
     pub fn invalid(what: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self::Invalid { what: what.into(), hint: hint.into() }
+        Self::Invalid { what: what.into(), hint: hint.into(), code: None }
     }
 
     pub fn not_found(what: impl Into<String>, hint: impl Into<String>) -> Self {
-        Self::NotFound { what: what.into(), hint: hint.into() }
+        Self::NotFound { what: what.into(), hint: hint.into(), code: None }
+    }
+
+    pub fn conflict(name: impl Into<String>, found: impl Into<String>) -> Self {
+        Self::Conflict { name: name.into(), found: found.into(), code: None }
+    }
+
+    /// Gives up a write that other writers have overtaken in every attempt.
+    pub fn contended(name: impl Into<String>, attempts: impl std::fmt::Display) -> Self {
+        Self::conflict(name, format!("others changed it at the same time, {attempts} times"))
+            .with_code(ErrorCode::Contended)
+    }
+
+    /// Refuses a request that needs a feature that Shoal lacks.
+    pub fn not_supported(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::invalid(what, hint).with_code(ErrorCode::NotSupported)
+    }
+
+    /// Reports a failure of a user's own code.
+    pub fn task_failed(what: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::invalid(what, hint).with_code(ErrorCode::TaskFailed)
     }
 
     pub fn unauthenticated(what: impl Into<String>, hint: impl Into<String>) -> Self {
@@ -152,19 +167,55 @@ impl Error {
         }
     }
 
-    /// The text of a conflict with an unknown outcome begins with this: the write itself may
-    /// have taken effect.
-    pub const IN_DOUBT: &str = "whether the change was made is unknown";
+    /// Returns the cause of this error, if its variant does not tell all that programs act on.
+    pub fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Invalid { code, .. } | Self::NotFound { code, .. } | Self::Conflict { code, .. } => *code,
+            Self::Exhausted { cause, .. } => cause.code(),
+            _ => None,
+        }
+    }
 
-    /// The text of a conflict whose outcome can no longer be determined begins with this: there
-    /// were so many changes since that the id of the write would be forgotten. It begins with
-    /// [`Error::IN_DOUBT`].
-    pub const LOST_SIGHT_OF: &str = "whether the change was made is unknown and cannot be told any more";
+    /// Whether this error has that code.
+    pub fn is(&self, code: ErrorCode) -> bool {
+        self.code() == Some(code)
+    }
+
+    /// Replaces the code. A variant without a code stays as it is.
+    #[must_use]
+    pub fn with_code(mut self, new: impl Into<Option<ErrorCode>>) -> Self {
+        if let Self::Invalid { code, .. } | Self::NotFound { code, .. } | Self::Conflict { code, .. } = &mut self {
+            *code = new.into();
+        }
+        self
+    }
+
+    /// Replaces the hint. A variant whose hint is fixed stays as it is.
+    #[must_use]
+    pub fn with_hint(mut self, new: impl Into<String>) -> Self {
+        if let Self::Invalid { hint, .. }
+        | Self::NotFound { hint, .. }
+        | Self::BadData { hint, .. }
+        | Self::Unauthenticated { hint, .. }
+        | Self::Forbidden { hint, .. }
+        | Self::WrongGuess { hint, .. } = &mut self
+        {
+            *hint = new.into();
+        }
+        self
+    }
+
+    /// Returns an [`Error::Invalid`] with another message, and with the hint and the code of this error.
+    #[must_use]
+    pub fn reworded(&self, what: impl Into<String>) -> Self {
+        Self::invalid(what, self.hint()).with_code(self.code())
+    }
 
     /// The error of a write that may have been made in spite of `cause`. It is no [`Error::Conflict`], after which
     /// clients run a statement again.
     pub fn unknown_outcome(cause: impl std::fmt::Display, hint: impl Into<String>) -> Self {
-        Self::invalid(format!("{}: {cause}", Self::IN_DOUBT), hint)
+        Self::invalid(format!("whether the change was made is unknown: {cause}"), hint)
+            .with_code(ErrorCode::UnknownOutcome)
     }
 
     /// Whether this is an [unknown outcome](Self::unknown_outcome).
@@ -197,7 +248,7 @@ impl Error {
     /// Whether the outcome can no longer be determined. If the write is repeated, even under
     /// the same id, it may be made twice.
     pub fn is_lost_sight_of(&self) -> bool {
-        matches!(self, Self::Conflict { .. }) && self.is(ErrorCode::LostSightOf)
+        self.is_in_doubt() && self.is(ErrorCode::LostSightOf)
     }
 
     pub fn class(&self) -> ErrorClass {
@@ -272,11 +323,26 @@ mod tests {
 
     #[test]
     fn what_was_lost_sight_of_is_in_doubt_and_not_every_doubt_is_that() {
-        let conflict = |found: &str| Error::Conflict { name: "b/k".into(), found: format!("{found}: others") };
+        let conflict = Error::conflict("b/k", "others");
         let of = |error: Error| (error.is_in_doubt(), error.is_lost_sight_of());
-        assert_eq!(of(conflict(Error::LOST_SIGHT_OF)), (true, true));
-        assert_eq!(of(conflict(Error::IN_DOUBT)), (true, false));
-        assert_eq!(of(conflict("it has ETag 7")), (false, false));
+        assert_eq!(of(conflict.clone().with_code(ErrorCode::LostSightOf)), (true, true));
+        assert_eq!(of(conflict.clone().with_code(ErrorCode::UnknownOutcome)), (true, false));
+        assert_eq!(of(conflict), (false, false));
         assert_eq!(of(Error::Timeout { what: "an append".into(), ms: 1 }), (true, false));
+    }
+
+    #[test]
+    fn a_message_does_not_decide_the_code() {
+        let doubt = Error::unknown_outcome("a peer died", "");
+        let quoted = Error::invalid(doubt.to_string(), "");
+        assert!(quoted.code().is_none() && !quoted.is_in_doubt());
+        assert!(doubt.reworded("anything else").is_unknown_outcome());
+    }
+
+    #[test]
+    fn a_code_survives_a_new_hint_and_retries_but_not_a_write_in_doubt() {
+        let no_table = Error::not_found("there is no table t", "").with_code(ErrorCode::UndefinedTable);
+        assert!(Error::exhausted("1.2", 3, no_table.clone().with_hint("create it")).is(ErrorCode::UndefinedTable));
+        assert!(no_table.after_write().is(ErrorCode::UnknownOutcome));
     }
 }

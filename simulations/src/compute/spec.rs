@@ -224,7 +224,7 @@ mod tests {
             "input = 'a/'\nclient = 'sleeps'",
         ] {
             match JobSpec::parse(bad) {
-                Err(Error::Invalid { what, hint }) => assert!(!what.is_empty() && !hint.is_empty()),
+                Err(Error::Invalid { what, hint, .. }) => assert!(!what.is_empty() && !hint.is_empty()),
                 other => panic!("{bad:?} gave {other:?}"),
             }
         }

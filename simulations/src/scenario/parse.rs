@@ -22,7 +22,7 @@ impl Scenario {
     /// As [`Scenario::parse`], for the text of a file that is named in errors.
     pub fn parse_file(file: &str, text: &str) -> Result<Self> {
         Self::parse(text).map_err(|error| match error {
-            Error::Invalid { what, hint } => Error::Invalid { what: format!("{file}: {what}"), hint },
+            Error::Invalid { .. } => error.reworded(format!("{file}: {error}")),
             other => other,
         })
     }

@@ -10,7 +10,7 @@ use crate::faults::{FaultKind, Victims};
 /// The error that a text gives, with its hint.
 fn refused(text: &str) -> String {
     match Scenario::parse(text) {
-        Err(Error::Invalid { what, hint }) => {
+        Err(Error::Invalid { what, hint, .. }) => {
             assert!(!hint.is_empty());
             format!("{what} ({hint})")
         }

@@ -102,7 +102,7 @@ fn a_panic_fails_its_job_with_its_text_and_is_no_bug_of_the_mesh() {
     let mesh = SimulatedMesh::new(Tasks::new().function(HALF, half), 3).peers(3).faults(0).put("b/x", "x");
     assert_eq!(mesh.run(HALF, [8, 2, 4]).unwrap().results, [4, 1, 2]);
     let error = mesh.run(HALF, [8, 7]).unwrap_err();
-    let Error::Invalid { what, hint } = error else { panic!("{error:?}") };
+    let Error::Invalid { what, hint, .. } = error else { panic!("{error:?}") };
     let expected = format!("the task 'half' panicked on the value at index 1: 7 is odd, at {}:{line}:", file!());
     assert!(what.starts_with(&expected) && what.contains(" [peer ") && hint.is_empty(), "{what}");
     let error = mesh.run(SIZE, "b/").unwrap_err().to_string();

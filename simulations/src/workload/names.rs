@@ -157,9 +157,7 @@ impl World {
                 self.promised(&name, &stored.manifest);
                 Ok(Outcome::Done { was_there: true })
             }
-            Err(Error::Conflict { found, .. }) if condition != PutCondition::Always && !is_unsure(&found) => {
-                Ok(Outcome::Refused)
-            }
+            Err(Error::Conflict { code: None, .. }) if condition != PutCondition::Always => Ok(Outcome::Refused),
             Err(error) => Err(error),
         }
     }
@@ -252,9 +250,4 @@ fn after_write(error: Error) -> Outcome {
         }
         _ => Outcome::Unknown,
     }
-}
-
-/// A conflict that says that nobody knows.
-fn is_unsure(found: &str) -> bool {
-    found.contains("unknown") || found.contains("at the same time")
 }

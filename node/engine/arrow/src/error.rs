@@ -4,6 +4,7 @@ mod diagnostics;
 
 use std::error::Error as StdError;
 
+use arrow::datatypes::DataType;
 use arrow::error::ArrowError;
 use datafusion::common::DataFusionError;
 use parquet::errors::ParquetError;
@@ -44,13 +45,15 @@ pub fn execution_error(error: DataFusionError, object: &str) -> Error {
     }
     match root(&error) {
         DataFusionError::ArrowError(error, _) if is_arithmetic_error(error) => arithmetic_error(error),
-        DataFusionError::NotImplemented(what) if what.starts_with("COUNT DISTINCT with multiple") => Error::invalid(
-            "count(DISTINCT …) of several columns is not supported",
-            "count the rows of a subquery: SELECT count(*) FROM (SELECT DISTINCT a, b FROM …)",
-        ),
-        DataFusionError::Execution(what) => Error::invalid(diagnostics::plain(what), ""),
+        DataFusionError::NotImplemented(what) if what.starts_with("COUNT DISTINCT with multiple") => {
+            Error::not_supported(
+                "count(DISTINCT …) of several columns is not supported",
+                "count the rows of a subquery: SELECT count(*) FROM (SELECT DISTINCT a, b FROM …)",
+            )
+        }
+        DataFusionError::Execution(what) => Error::invalid(diagnostics::plain(what), "").with_code(library_code(what)),
         DataFusionError::NotImplemented(what) => {
-            Error::invalid(diagnostics::plain(what), "write the query another way")
+            Error::not_supported(diagnostics::plain(what), "write the query another way")
         }
         DataFusionError::IoError(error) if error.kind() == std::io::ErrorKind::StorageFull => {
             Error::OutOfMemory { what: "no room to spill".into() }
@@ -147,25 +150,73 @@ fn is_arithmetic_error(error: &ArrowError) -> bool {
 
 /// Converts an arithmetic or cast error to a user error with a hint.
 fn arithmetic_error(error: &ArrowError) -> Error {
-    let (what, hint) = match error {
+    match error {
         ArrowError::DivideByZero => {
-            (ErrorCode::DivisionByZero.message(&[]), "nullif(…, 0) as the divisor gives NULL instead")
+            Error::invalid("division by zero", "nullif(…, 0) as the divisor gives NULL instead")
+                .with_code(ErrorCode::DivisionByZero)
         }
         ArrowError::ArithmeticOverflow(what) => {
             let what = what.trim_start_matches("Overflow happened on: ");
-            (
-                ErrorCode::Overflow.message(&[&what]),
-                "cast one side first, as: cast(… AS DECIMAL(38, 0)); one with a fraction as DOUBLE",
-            )
+            let hint = "cast one side first, as: cast(… AS DECIMAL(38, 0)); one with a fraction as DOUBLE";
+            Error::invalid(format!("a result is too large for its type: {what}"), hint).with_code(ErrorCode::Overflow)
         }
-        error => match diagnostics::uncastable(&error.to_string()) {
-            Some((value, to)) => (format!("{value} is no {to}"), "try_cast gives NULL for what is none"),
-            None => {
-                (diagnostics::plain(&error.to_string()), "a value does not fit; try_cast, nullif or a filter may help")
+        error => {
+            let message = error.to_string();
+            match diagnostics::cast_error(&message) {
+                Some(error) => error.with_hint("try_cast gives NULL for what is none"),
+                None => {
+                    let hint = "a value does not fit; try_cast, nullif or a filter may help";
+                    Error::invalid(diagnostics::plain(&message), hint).with_code(library_code(&message))
+                }
             }
-        },
-    };
-    Error::invalid(what, hint)
+        }
+    }
+}
+
+/// Returns the code for a string that is not a value of the type `to`.
+pub fn invalid_text_code(to: &DataType) -> ErrorCode {
+    if to.is_temporal() { ErrorCode::InvalidTime } else { ErrorCode::InvalidText }
+}
+
+/// Returns the code of a message of sqlparser.
+pub fn parser_code(message: &str) -> Option<ErrorCode> {
+    let is_syntax = ["Expected", "expected ", "Unterminated"].iter().any(|start| message.starts_with(start));
+    if is_syntax { Some(ErrorCode::Syntax) } else { unsupported_code(message) }
+}
+
+/// Returns the code of a message of DataFusion or Arrow, whose errors have none. Shoal's own errors pass through
+/// these libraries as [`external`] ones, and keep their codes.
+fn library_code(message: &str) -> Option<ErrorCode> {
+    code_by_start(message).or_else(|| {
+        let is_mismatch = first_line(message).contains("No function matches the given name and argument types '");
+        if is_mismatch { Some(ErrorCode::UndefinedFunction) } else { unsupported_code(message) }
+    })
+}
+
+/// Recognizes the libraries' messages that go on with a user's value, which may contain any words.
+fn code_by_start(message: &str) -> Option<ErrorCode> {
+    const STARTS: [(&str, ErrorCode); 6] = [
+        ("cannot take square root", ErrorCode::NegativeRoot),
+        ("Regular expression did not compile", ErrorCode::InvalidPattern),
+        ("regex parse error", ErrorCode::InvalidPattern),
+        ("Error parsing timestamp", ErrorCode::InvalidTime),
+        ("Invalid input syntax for type interval", ErrorCode::InvalidTime),
+        ("Can't cast value", ErrorCode::OutOfRange),
+    ];
+    let message = diagnostics::without_prefixes(message);
+    let message = message.strip_prefix("Compute error: ").unwrap_or(message);
+    STARTS.iter().find(|(start, _)| message.starts_with(start)).map(|(_, code)| *code)
+}
+
+fn unsupported_code(message: &str) -> Option<ErrorCode> {
+    says(message, "not supported").then_some(ErrorCode::NotSupported)
+}
+
+/// Whether a library's message has these words outside its quotes. Anything between the first quote and the last
+/// may be a user's text.
+fn says(message: &str, words: &str) -> bool {
+    let mut parts = message.split(['\'', '"', '`']);
+    [parts.next(), parts.next_back()].into_iter().flatten().any(|part| part.contains(words))
 }
 
 fn first_line(text: &str) -> String {
@@ -206,5 +257,29 @@ mod tests {
         let zero = DataFusionError::ArrowError(Box::new(ArrowError::DivideByZero), None);
         assert!(matches!(execution_error(zero, "x"), Error::Invalid { .. }));
         assert!(matches!(execution_error(DataFusionError::Internal("odd".into()), "x"), Error::Bug { .. }));
+    }
+
+    #[test]
+    fn a_value_in_a_message_of_a_library_does_not_decide_the_code() {
+        let cast = |what: String| DataFusionError::from(ArrowError::CastError(what));
+        for value in ["not supported", "it's not supported", "outer reference", "Invalid function 'f'"] {
+            let check = |make: &dyn Fn() -> DataFusionError, code| {
+                assert_eq!(execution_error(make(), "x").code(), code, "{}", make());
+                assert_eq!(planning_error(make()).code(), code, "{}", make());
+            };
+            check(
+                &|| cast(format!("Cannot cast string '{value}' to value of Int32 type")),
+                Some(ErrorCode::InvalidText),
+            );
+            check(
+                &|| cast(format!("Cannot cast string '{value}' to value of Date32 type")),
+                Some(ErrorCode::InvalidTime),
+            );
+            check(&|| cast(format!("Error parsing timestamp from '{value}': too short")), Some(ErrorCode::InvalidTime));
+            check(&|| DataFusionError::Execution(format!("Unknown unit '{value}'")), None);
+            check(&|| external(Error::task_failed(value, "")), Some(ErrorCode::TaskFailed));
+        }
+        let refusal = cast("Casting from Date32 to Boolean not supported".into());
+        assert!(execution_error(refusal, "x").is(ErrorCode::NotSupported));
     }
 }

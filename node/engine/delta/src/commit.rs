@@ -216,6 +216,6 @@ impl DeltaLog {
         });
         let winner = winner.unwrap_or_default();
         let found = format!("conflict with a concurrent write that {what}{winner}; this statement changed nothing");
-        Error::Conflict { name: self.folder().to_owned(), found }
+        Error::conflict(self.folder(), found)
     }
 }

@@ -256,5 +256,5 @@ fn obstacle_of(step: Result<()>) -> Result<Option<Error>> {
 
 fn conflict(log: &DeltaLog, what: &str) -> Error {
     let found = format!("conflict with a concurrent write that {what}; this statement changed nothing");
-    Error::Conflict { name: log.folder().to_owned(), found }
+    Error::conflict(log.folder(), found)
 }

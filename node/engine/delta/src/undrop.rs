@@ -124,6 +124,6 @@ impl DeltaLog {
 
     fn not_undropped(&self) -> Error {
         let found = "a concurrent statement has purged the dropped table or taken its name; this one changed nothing";
-        Error::Conflict { name: self.folder().to_owned(), found: found.into() }
+        Error::conflict(self.folder(), found)
     }
 }

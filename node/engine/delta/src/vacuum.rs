@@ -212,9 +212,11 @@ impl<'a> LaterVersions<'a> {
 
     /// Reads on to the end of the log. Fails if the table was dropped, or has got new features.
     async fn catch_up(&mut self, log: &DeltaLog) -> Result<()> {
-        let changed = || Error::Conflict {
-            name: log.folder().to_owned(),
-            found: "the table was dropped or its protocol changed during VACUUM, which has stopped".into(),
+        let changed = || {
+            Error::conflict(
+                log.folder().to_owned(),
+                "the table was dropped or its protocol changed during VACUUM, which has stopped",
+            )
         };
         while let Some(entry) = log.find_entry(self.read + 1).await? {
             if entry.actions.protocol.as_ref().is_some_and(|protocol| protocol.obstacle_to_vacuum().is_some()) {

@@ -13,6 +13,8 @@ use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, ReversedUDAF, Signature,
 };
+use shoal_arrow::error::external;
+use shoal_types::{Error, ErrorCode};
 
 use crate::decimal_divide::{ratio, to_decimal128};
 use crate::sliding::sliding_average;
@@ -136,7 +138,11 @@ impl Accumulator for DecimalAvgAccumulator {
             let wholes = wholes.as_primitive::<Decimal128Type>();
             wholes.iter().flatten().for_each(|value| exact = exact.and_then(|sum| sum.checked_add(value)));
             let count = (wholes.len() - wholes.null_count()) as u64;
-            let Some(sum) = exact else { return exec_err!("a sum is too large for DECIMAL of 38 digits") };
+            let Some(sum) = exact else {
+                return Err(external(
+                    Error::invalid("a sum is too large for DECIMAL of 38 digits", "").with_code(ErrorCode::Overflow),
+                ));
+            };
             return Ok(ScalarValue::Float64((count > 0).then(|| ratio(sum, count.into(), scale))));
         }
         let parts = state.iter().map(ScalarValue::to_array).collect::<DfResult<Vec<_>>>()?;

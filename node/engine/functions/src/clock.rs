@@ -5,9 +5,9 @@ use arrow::array::{ArrayRef, AsArray, Int64Array};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Int64Type, TimeUnit};
 use chrono::{DateTime, Datelike, FixedOffset, LocalResult, NaiveDateTime, Offset, TimeDelta, TimeZone};
-use datafusion::common::{DataFusionError, Result as DfResult, exec_datafusion_err};
+use datafusion::common::{DataFusionError, Result as DfResult};
 use shoal_arrow::error::external;
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 use crate::kernel::{is_text, value_type};
 
@@ -103,7 +103,8 @@ pub(crate) fn moment(shown: NaiveDateTime, zone: &Tz) -> Option<NaiveDateTime> {
 
 pub(crate) fn parse_zone(name: &str) -> DfResult<Tz> {
     name.parse().map_err(|_| {
-        exec_datafusion_err!("there is no time zone '{name}'; zones are named as 'Europe/Berlin', 'UTC' or '+02:00'")
+        let what = format!("there is no time zone '{name}'; zones are named as 'Europe/Berlin', 'UTC' or '+02:00'");
+        external(Error::invalid(what, "").with_code(ErrorCode::UndefinedTimeZone))
     })
 }
 

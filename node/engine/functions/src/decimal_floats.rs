@@ -65,8 +65,11 @@ pub fn float_as_decimal(float: Expr, to: &DataType) -> DfResult<Expr> {
 pub(crate) fn shortest_decimal() -> Arc<ScalarUDF> {
     let compute = |args: &[ArrayRef], to: &DataType| {
         shortest_decimals(&args[0], to).map_err(|_| {
-            let what = ErrorCode::Overflow.message(&[&format!("a float does not fit {}", sql_type_name(to))]);
-            external(Error::invalid(what, "beside a DECIMAL a float becomes one; cast the DECIMAL to DOUBLE instead"))
+            let what = format!("a result is too large for its type: a float does not fit {}", sql_type_name(to));
+            external(
+                Error::invalid(what, "beside a DECIMAL a float becomes one; cast the DECIMAL to DOUBLE instead")
+                    .with_code(ErrorCode::Overflow),
+            )
         })
     };
     let takes = |types: &[DataType]| Ok(types.to_vec());

@@ -61,7 +61,7 @@ impl NumberPattern {
             let begins = |word: &str| rest.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word));
             if let Some(word) = ["EEEE", "RN", "TH", "PL", "V", "L", "B", "C"].into_iter().find(|word| begins(word)) {
                 let hint = "it has 9, 0, . or D, , or G, S, MI, SG, PR and FM; write other text in double quotes";
-                return Err(Error::invalid(format!("the pattern {word} of to_char is not supported"), hint));
+                return Err(Error::not_supported(format!("the pattern {word} of to_char is not supported"), hint));
             }
             let (part, length) = match first.to_ascii_uppercase() {
                 _ if begins("FM") => {

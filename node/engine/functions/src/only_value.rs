@@ -16,7 +16,8 @@ pub fn only_value() -> Arc<ScalarUDF> {
 
 /// Builds the error for a scalar subquery with several rows.
 pub fn several_rows_error() -> Error {
-    Error::invalid(ErrorCode::SeveralRows.message(&[]), "add LIMIT 1, an aggregate, or use IN")
+    Error::invalid("a subquery used as a value gave more than one row", "add LIMIT 1, an aggregate, or use IN")
+        .with_code(ErrorCode::SeveralRows)
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]

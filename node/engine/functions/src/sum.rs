@@ -21,7 +21,7 @@ use datafusion::logical_expr::{
     TypeSignature,
 };
 use shoal_arrow::error::external;
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 use crate::sliding::sliding_sum;
 
@@ -128,7 +128,7 @@ pub(crate) fn too_large(to: &DataType) -> datafusion::common::DataFusionError {
             ("DECIMAL of 38 digits", "cast to a DECIMAL with fewer digits after the point, or to DOUBLE, before adding")
         }
     };
-    external(Error::invalid(format!("a sum is too large for {name}"), hint))
+    external(Error::invalid(format!("a sum is too large for {name}"), hint).with_code(ErrorCode::Overflow))
 }
 
 /// Converts a sum to its result type, or fails if it does not fit.

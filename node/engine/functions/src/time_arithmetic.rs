@@ -13,7 +13,7 @@ use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExp
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 use shoal_arrow::error::external;
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 use crate::clock::TIMESTAMP;
 use crate::intervals::{INTERVAL, as_interval, is_span, scaled_interval};
@@ -60,10 +60,10 @@ impl ExprPlanner for TimeArithmeticPlanner {
 /// Refuses a text such as `'90'` beside an interval. Arrow would read months, and PostgreSQL reads seconds.
 pub fn refuse_span_without_unit(operand: &Expr) -> DfResult<()> {
     match operand.as_literal().and_then(|value| value.try_as_str()?).filter(|it| it.trim().parse::<f64>().is_ok()) {
-        Some(number) => Err(external(Error::invalid(
-            format!("'{number}' is no INTERVAL"),
-            format!("give it a unit: '{number} seconds'"),
-        ))),
+        Some(number) => Err(external(
+            Error::invalid(format!("'{number}' is no INTERVAL"), format!("give it a unit: '{number} seconds'"))
+                .with_code(ErrorCode::InvalidTime),
+        )),
         None => Ok(()),
     }
 }

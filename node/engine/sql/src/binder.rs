@@ -31,7 +31,7 @@ use datafusion::sql::sqlparser::ast::{
     Statement as SqlStatement, TableFactor,
 };
 use shoal_arrow::error::source_position;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use crate::desugar::{SERIES_COLUMN, series};
 use crate::hidden_columns::HIDDEN_KEY;
@@ -297,7 +297,8 @@ impl Binder<'_> {
                     && let Some(name) = replaced.find(|name| !scope.names().any(|column| scope::matches(name, column)))
                 {
                     let what = format!("there is no column {} to replace{}", name.value, source_position(name.span));
-                    return Err(Error::invalid(what, "add a column behind the star: SELECT *, x + 1 AS y"));
+                    return Err(Error::invalid(what, "add a column behind the star: SELECT *, x + 1 AS y")
+                        .with_code(ErrorCode::UndefinedColumn));
                 }
                 self.visit(&mut options.opt_replace, NamePriority::Inputs)
             }

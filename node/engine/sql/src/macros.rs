@@ -21,7 +21,7 @@ use datafusion::sql::sqlparser::ast::{
     AccessExpr, DataType, Expr, FunctionArg, FunctionArguments, GroupByExpr, ObjectName, ObjectNamePart, OrderByKind,
     Query, Select, SelectItem, SetExpr, TableFactor, VisitorMut,
 };
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 pub use self::python::PythonFunction;
 pub use self::statement::{CreateMacro, MacroDefinition, MacroName, MacroStatement, parse_macro_statement};
@@ -99,7 +99,8 @@ impl<'a> MacroExpansion<'a> {
         self.own.get_or_insert_with(|| settings.macros.clone());
         walk(statement, &mut Expander { all: self, search_path: &settings.search_path, session: Some(settings) })?;
         if let Some(name) = &self.unknown {
-            return Err(Error::invalid(format!("there is no function or macro {name}"), "see SHOW FUNCTIONS"));
+            return Err(Error::invalid(format!("there is no function or macro {name}"), "see SHOW FUNCTIONS")
+                .with_code(ErrorCode::UndefinedFunction));
         }
         if self.calls > before { limits::check(statement) } else { Ok(()) }
     }

@@ -1,10 +1,11 @@
 //! Parses a statement and determines its kind.
 
+use datafusion::common::DataFusionError;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::{TokenWithSpan, Tokenizer};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use crate::desugar::unwrap_counts;
 use crate::dialect::ShoalDialect;
@@ -64,7 +65,7 @@ pub fn parse_with(sql: &str, parameters: &Parameters) -> Result<ParsedStatement>
             if !sql[*end..].trim().trim_end_matches(';').is_empty() =>
         {
             let hint = "there are DESCRIBE, DESCRIBE HISTORY and SHOW CREATE TABLE";
-            Err(Error::invalid(format!("DESCRIBE {what} is not supported"), hint))
+            Err(Error::not_supported(format!("DESCRIBE {what} is not supported"), hint))
         }
         [("SUMMARIZE", end), ..] => of(*end, StatementKind::Summarize),
         [("DESCRIBE" | "DESC", _), ("TABLE", end), ..] | [("DESCRIBE" | "DESC", end), ..] => {
@@ -104,8 +105,8 @@ pub(crate) fn check_length(sql: &str) -> Result<()> {
 }
 
 /// Returns the tokens that the parser gets: with parameters bound, and time travel as an argument.
-pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWithSpan>, ParserError> {
-    let mut tokens = Tokenizer::new(&ShoalDialect, sql).tokenize_with_location()?;
+pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWithSpan>, DataFusionError> {
+    let mut tokens = Tokenizer::new(&ShoalDialect, sql).tokenize_with_location().map_err(ParserError::from)?;
     if parameters.settings().is_some_and(|settings| settings.dialect == crate::SqlDialect::Postgres) {
         tokens = crate::postgres::normalize_tokens(tokens);
     }
@@ -115,7 +116,11 @@ pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWi
     let tokens = shorthand::complete_filters(pivot_on::complete_pivots(samples::mark_samples(tokens)?));
     let tokens = shorthand::complete_subqueries(shorthand::complete_asof_joins(keywords_as_names(tokens)));
     let mut tokens = clauses_as_arguments(unwrap_counts(tokens));
-    parameters.settings().iter().try_for_each(|settings| settings.complete_version_times(&mut tokens))?;
+    parameters
+        .settings()
+        .iter()
+        .try_for_each(|settings| settings.complete_version_times(&mut tokens))
+        .map_err(shoal_arrow::error::external)?;
     Ok(tokens)
 }
 
@@ -146,7 +151,10 @@ fn tables(options: &str, parameters: &Parameters) -> Result<ParsedStatement> {
         let place = match word.to_ascii_uppercase().as_str() {
             "FROM" | "IN" => &mut below,
             "LIKE" => &mut like,
-            _ => return Err(Error::invalid(format!("SHOW TABLES {word} is not there"), SHOW_TABLES)),
+            _ => {
+                return Err(Error::invalid(format!("SHOW TABLES {word} is not there"), SHOW_TABLES)
+                    .with_code(ErrorCode::UndefinedSetting));
+            }
         };
         let (value, behind) = match value.strip_prefix(['\'', '"']) {
             Some(quoted) => quoted.split_once(['\'', '"']).unwrap_or((quoted, "")),

@@ -3,7 +3,7 @@
 use datafusion::common::DataFusionError;
 use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::{Location, Span};
-use shoal_arrow::error::{parser_message, parser_stop, source_position};
+use shoal_arrow::error::{find_mesh_error, parser_code, parser_message, parser_stop, source_position};
 use shoal_types::Error;
 
 use crate::foreign_clauses::foreign_clause;
@@ -18,12 +18,18 @@ pub(crate) fn explain(error: &DataFusionError, sql: &str, parses: impl Fn(&str) 
     if matches!(error.find_root(), DataFusionError::SQL(why, _) if **why == ParserError::RecursionLimitExceeded) {
         return too_deep();
     }
+    if let Some(error) = find_mesh_error(error) {
+        return error;
+    }
+    let code = parser_code(&parser_message(error));
     let plain = |what: &str| what.replacen("Expected: ", "expected ", 1).replacen(", found: ", ", found ", 1);
     let Some((what, line, column)) = parser_stop(error) else {
         let what = plain(&parser_message(error));
         return match what.strip_suffix("found EOF") {
-            Some(wanted) => Error::invalid(format!("{wanted}found the end of the statement"), "complete it"),
-            None => Error::invalid(what, ""),
+            Some(wanted) => {
+                Error::invalid(format!("{wanted}found the end of the statement"), "complete it").with_code(code)
+            }
+            None => Error::invalid(what, "").with_code(code),
         };
     };
     let start = Location::new(line, column);
@@ -33,7 +39,7 @@ pub(crate) fn explain(error: &DataFusionError, sql: &str, parses: impl Fn(&str) 
     }
     let (before, behind) = sql.split_at(offset(sql, line, column).unwrap_or(sql.len()));
     if let Some((clause, instead)) = foreign_clause(before, behind) {
-        return Error::invalid(format!("{clause} is not supported{at}"), instead);
+        return Error::not_supported(format!("{clause} is not supported{at}"), instead);
     }
     let word = behind.split(|sign: char| !sign.is_alphanumeric() && sign != '_').next().unwrap_or_default();
     let hint = if parses(&format!("{before}) {behind}")) {
@@ -43,7 +49,7 @@ pub(crate) fn explain(error: &DataFusionError, sql: &str, parses: impl Fn(&str) 
     } else {
         GRAMMAR
     };
-    Error::invalid(format!("{}{at}", plain(&what)), hint)
+    Error::invalid(format!("{}{at}", plain(&what)), hint).with_code(code)
 }
 
 /// A list may end with a comma, so one before the next clause mends nothing.
@@ -74,7 +80,7 @@ mod tests {
 
     fn told(sql: &str) -> (String, String) {
         match parse_table_statement(sql, &Parameters::default()).and_then(|_| parse(sql).map(drop)) {
-            Err(Error::Invalid { what, hint }) => (what, hint),
+            Err(Error::Invalid { what, hint, .. }) => (what, hint),
             other => panic!("{sql}: {other:?}"),
         }
     }

@@ -231,7 +231,7 @@ fn plain_alias(alias: &TableAlias) -> ControlFlow<Error> {
 
 fn refuse(is_there: bool, what: &str, hint: &str) -> ControlFlow<Error> {
     match is_there {
-        true => ControlFlow::Break(Error::invalid(format!("{what} is not supported"), hint)),
+        true => ControlFlow::Break(Error::not_supported(format!("{what} is not supported"), hint)),
         false => ControlFlow::Continue(()),
     }
 }
@@ -343,7 +343,7 @@ mod tests {
             ("SELECT unnest(DISTINCT l) FROM t", "DISTINCT"),
             ("WITH RECURSIVE r AS (SELECT 1 UNION ALL SELECT 1 FROM r LIMIT 3) FROM r", "recursive"),
         ] {
-            let Err(Error::Invalid { what, hint }) = check(sql) else { panic!("taken: {sql}") };
+            let Err(Error::Invalid { what, hint, .. }) = check(sql) else { panic!("taken: {sql}") };
             assert!(what.contains(name) && !hint.is_empty(), "{sql}: {what}");
         }
     }

@@ -19,8 +19,10 @@ pub(super) async fn rows(catalog: &Catalog<'_>, table: &str) -> Result<ViewBody>
         "columns" => &["column_name", "ordinal_position", "data_type", "is_nullable", "comment"],
         "schemata" => return schemata(catalog).await,
         _ => {
-            let what = ErrorCode::UndefinedTable.message(&[&format!("information_schema.{table}")]);
-            return Err(Error::not_found(what, "it has: schemata, tables, views, columns"));
+            let what = format!("there is no table information_schema.{table}");
+            return Err(
+                Error::not_found(what, "it has: schemata, tables, views, columns").with_code(ErrorCode::UndefinedTable)
+            );
         }
     };
     let mut rows = Vec::new();

@@ -86,7 +86,7 @@ impl Catalog<'_> {
         }
         if too_late <= least {
             let found = "conflict with a concurrent write that changed it together with a table that was read before";
-            return Err(Error::Conflict { name: table.log.folder().to_owned(), found: found.into() });
+            return Err(Error::conflict(table.log.folder(), found));
         }
         let version = own.version.clamp(least, too_late - 1);
         if version == own.version {

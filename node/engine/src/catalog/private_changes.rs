@@ -38,8 +38,10 @@ impl Catalog<'_> {
     pub(crate) fn check_change(&self, name: &TableName) -> Result<()> {
         self.check_write(&name.folder)?;
         if self.with_transaction(|it| it.is_read_only) == Some(true) && self.temporary_name(&name.folder).is_none() {
-            let what = ErrorCode::ReadOnlyTransaction.message(&[&format!("{name} cannot be")]);
-            return Err(Error::invalid(what, "end it, and BEGIN without READ ONLY"));
+            let what = format!("{name} cannot be changed in a read-only transaction");
+            return Err(
+                Error::invalid(what, "end it, and BEGIN without READ ONLY").with_code(ErrorCode::ReadOnlyTransaction)
+            );
         }
         Ok(())
     }

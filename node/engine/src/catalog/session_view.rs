@@ -141,9 +141,11 @@ impl<'a> Catalog<'a> {
     /// Returns the table in a home at the version that the transaction reads, which the first call chooses.
     pub(crate) async fn pinned_table(&self, home: &str) -> Result<Option<CatalogTable>> {
         let (pin, time) = self.with_transaction(|it| (it.pins.get(home).cloned(), it.snapshot_ms)).unwrap_or_default();
-        let dropped = || Error::Conflict {
-            name: home.to_owned(),
-            found: "conflict with a concurrent write that dropped the table, after this transaction had read it".into(),
+        let dropped = || {
+            Error::conflict(
+                home.to_owned(),
+                "conflict with a concurrent write that dropped the table, after this transaction had read it",
+            )
         };
         let Some(CatalogEntry::Table(CatalogTable { log, snapshot: latest })) = self.stored_entry(home).await? else {
             return pin.map_or(Ok(None), |_| Err(dropped()));

@@ -16,7 +16,7 @@ use datafusion::logical_expr::{
     Cast, ColumnarValue, Expr, ExprSchemable, LogicalPlan, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     TryCast, Volatility, lit,
 };
-use shoal_arrow::error::external;
+use shoal_arrow::error::{external, invalid_text_code};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_formats::spelling::date::without_offset;
 use shoal_optimizer::rewrite_expressions;
@@ -114,6 +114,7 @@ fn parse_lists(texts: &StringViewArray, to: &DataType) -> DfResult<ArrayRef> {
         let misfit = (0..texts.len()).find(|row| parse_json_texts(&texts.slice(*row, 1), to).is_err());
         let misfit: String = misfit.map_or("", |row| texts.value(row)).chars().take(SHOWN_CHARS_MAX).collect();
         let hint = r#"write it as JSON, such as '["a", "b"]'; string_split(text, ',') cuts a text, and [text] is a list of one"#;
-        external(Error::invalid(format!("'{misfit}' is no {}", sql_type_name(to)), hint))
+        let error = Error::invalid(format!("'{misfit}' is no {}", sql_type_name(to)), hint);
+        external(error.with_code(invalid_text_code(to)))
     })
 }

@@ -7,7 +7,7 @@ use shoal_sql::TableVersion;
 use shoal_tables::delta_scan::MAPPED_NAMES_KEY;
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::{DeltaFile, DeltaTable, TableSnapshot};
-use shoal_types::{Error, Result, shown_url};
+use shoal_types::{Error, ErrorCode, Result, shown_url};
 
 use super::delta_table::{DELETED_RUNS_MAX, LOGGED_FILES_MAX};
 use crate::catalog::Catalog;
@@ -34,7 +34,8 @@ impl Catalog<'_> {
             return Err(Error::not_found(
                 format!("there is no Delta table {name}, and no Iceberg table"),
                 "only a table has versions, not a view or plain files; see SHOW TABLES",
-            ));
+            )
+            .with_code(ErrorCode::UndefinedFile));
         }
         let Some(table) = table else { return Ok(None) };
         let as_of = match version {
@@ -88,6 +89,7 @@ impl Catalog<'_> {
                 "name the folder that has metadata/ (on a web server, with version-hint.text) or a ….metadata.json; \
                  or give catalog => 'https://…'",
             )
+            .with_code(ErrorCode::UndefinedFile)
         })
     }
 }

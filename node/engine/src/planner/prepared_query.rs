@@ -260,7 +260,8 @@ impl Catalog<'_> {
             return Err(Error::not_found(
                 what,
                 "only a table has versions, not a view or plain files; see SHOW TABLES",
-            ));
+            )
+            .with_code(ErrorCode::UndefinedFile));
         }
         Ok(table)
     }
@@ -329,9 +330,10 @@ async fn snapshot_files(
             && Format::of_name(pattern) == Format::Bytes
         {
             return Err(Error::not_found(
-                ErrorCode::UndefinedTable.message(&[&pattern]),
+                format!("there is no table {pattern}"),
                 "see what there is with: SHOW TABLES",
-            ));
+            )
+            .with_code(ErrorCode::UndefinedTable));
         }
         let found = found?;
         // A name that stands for a file means no folder of that name.
@@ -374,9 +376,10 @@ async fn files_named(pattern: &str, catalog: &Catalog<'_>) -> Result<Vec<TableFi
     let found = catalog.resolve_files(pattern).await?;
     if found.is_empty() {
         return Err(Error::not_found(
-            ErrorCode::UndefinedFile.message(&[&pattern]),
+            format!("there is nothing named '{pattern}'"),
             "see what there is with: shoal ls",
-        ));
+        )
+        .with_code(ErrorCode::UndefinedFile));
     }
     Ok(found)
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use arrow::array::{Array, AsArray, StringBuilder};
 use arrow::datatypes::{DataType, Field, FieldRef};
-use datafusion::common::{Result as DfResult, exec_datafusion_err, exec_err};
+use datafusion::common::{Result as DfResult, exec_err};
 use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
@@ -133,7 +133,7 @@ fn text_at(values: &ColumnarValue, row: usize) -> Option<&str> {
 }
 
 fn malformed(text: &str, what: &str) -> datafusion::common::DataFusionError {
-    exec_datafusion_err!("'{text}' is no {what}")
+    external(Error::invalid(format!("'{text}' is no {what}"), "").with_code(ErrorCode::InvalidText))
 }
 
 fn check_size(bytes: usize) -> DfResult<()> {
@@ -156,10 +156,10 @@ fn look_up(lookup: &str, key: &str, answers: &HashMap<String, String>) -> DfResu
     let parts: Vec<_> = parse_ident(key).iter().flatten().map(|part| quote_ident(part)).collect();
     let has_catalog = parts.len() == 3 && parts[0] == CATALOG;
     match answers.get(&parts[usize::from(has_catalog)..].join(".")) {
-        None if lookup == Lookup::Oid => Err(external(Error::not_found(
-            ErrorCode::UndefinedTable.message(&[&key]),
-            "to_regclass gives NULL for such a name",
-        ))),
+        None if lookup == Lookup::Oid => Err(external(
+            Error::not_found(format!("there is no table {key}"), "to_regclass gives NULL for such a name")
+                .with_code(ErrorCode::UndefinedTable),
+        )),
         oid => Ok(oid.cloned()),
     }
 }
@@ -167,7 +167,9 @@ fn look_up(lookup: &str, key: &str, answers: &HashMap<String, String>) -> DfResu
 fn bytes_as_hex(text: &str) -> DfResult<String> {
     match text.strip_prefix("\\x") {
         Some(digits) => Ok(digits.to_owned()),
-        None if text.contains('\\') => exec_err!("bytes with escapes are not supported: write them as '\\x00ff'"),
+        None if text.contains('\\') => {
+            Err(external(Error::not_supported("bytes with escapes are not supported: write them as '\\x00ff'", "")))
+        }
         None => Ok(text
             .bytes()
             .flat_map(|it| [it >> 4, it & 15])

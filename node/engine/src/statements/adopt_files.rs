@@ -29,8 +29,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
     match (catalog.entry(folder).await?, create.if_exists) {
         (Some(CatalogEntry::Table(table)), IfExists::Keep) => return request.summary(Some(table.snapshot.version)),
         (Some(entry), _) => {
-            let what = ErrorCode::DuplicateName.message(&[&entry.kind(), &request.name]);
-            return Err(Error::invalid(what, "FROM FILES takes plain files; ALTER TABLE changes a table's columns"));
+            let what = format!("the {} {} exists already", entry.kind(), request.name);
+            return Err(Error::invalid(what, "FROM FILES takes plain files; ALTER TABLE changes a table's columns")
+                .with_code(ErrorCode::DuplicateName));
         }
         (None, _) => {}
     }

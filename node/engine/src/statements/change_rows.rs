@@ -219,9 +219,9 @@ async fn is_repeatable(request: &StatementRequest<'_>, query: &PreparedQuery) ->
 /// Takes the columns that only the generated query has out of a hint that lists columns.
 fn without_own_columns(error: Error) -> Error {
     match error {
-        Error::Invalid { what, hint } if hint.contains("__shoal_") => {
+        Error::Invalid { what, hint, code } if hint.contains("__shoal_") => {
             let listed: Vec<&str> = hint.split(", ").filter(|column| !column.contains("__shoal_")).collect();
-            Error::invalid(what, listed.join(", "))
+            Error::Invalid { what, hint: listed.join(", "), code }
         }
         other => other,
     }

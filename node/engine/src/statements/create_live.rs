@@ -65,9 +65,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateLive) ->
     let has_new_errors = has_errors && store.create(&errors, errors_source(&errors, &definition)?).await?;
     match store.create(&name.folder, definition).await {
         Ok(is_new) if is_new || create.if_exists == IfExists::Keep => request.summary(None),
-        Ok(_) => {
-            Err(Error::Conflict { name: name.shown.clone(), found: "another statement has just created it".into() })
-        }
+        Ok(_) => Err(Error::conflict(name.shown.clone(), "another statement has just created it")),
         Err(error) => {
             if has_new_errors && error.class() == ErrorClass::User {
                 store.remove(&errors, LiveKind::Source, false).await?;

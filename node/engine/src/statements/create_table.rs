@@ -134,7 +134,7 @@ pub(super) fn name_is_taken(request: &StatementRequest<'_>, by: &CatalogEntry) -
             by.keywords()
         ),
     };
-    Error::invalid(ErrorCode::DuplicateName.message(&[&kind, &name]), hint)
+    Error::invalid(format!("the {kind} {name} exists already"), hint).with_code(ErrorCode::DuplicateName)
 }
 
 /// Makes sure that a new table or view hides no files, and meets no rest of a dropped table.

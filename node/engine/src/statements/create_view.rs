@@ -67,10 +67,7 @@ pub(super) async fn view(request: &StatementRequest<'_>, create: &CreateView) ->
         && create.if_exists == IfExists::Fail
         && !is_written(request, &file, &content).await?
     {
-        return Err(Error::Conflict {
-            name: name.shown.clone(),
-            found: "another statement has just created it".into(),
-        });
+        return Err(Error::conflict(name.shown.clone(), "another statement has just created it"));
     }
     request.summary(None)
 }
@@ -122,7 +119,8 @@ pub(super) async fn schema(request: &StatementRequest<'_>, if_not_exists: bool) 
         request.catalog.with_transaction(|it| it.changes.schemas.insert(name.folder.clone(), true));
     }
     if !is_new && !if_not_exists && !is_written(request, &file, &content).await? {
-        return Err(Error::invalid(ErrorCode::DuplicateSchema.message(&[&name]), "say CREATE SCHEMA IF NOT EXISTS"));
+        return Err(Error::invalid(format!("the schema {name} exists already"), "say CREATE SCHEMA IF NOT EXISTS")
+            .with_code(ErrorCode::DuplicateSchema));
     }
     request.summary(None)
 }

@@ -39,7 +39,8 @@ pub(super) async fn plan(
     planning.check_write(&write.url.to_string())?;
     if catalog.is_in_transaction() {
         let hint = "ROLLBACK could not undo it: run it after COMMIT, or turn autocommit on";
-        return Err(Error::invalid(ErrorCode::ActiveTransaction.message(&[&"COPY to a database"]), hint));
+        return Err(Error::invalid("COPY to a database cannot run inside a transaction", hint)
+            .with_code(ErrorCode::ActiveTransaction));
     }
     let query = match SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
         true => Box::pin(catalog.prepare_sql(source, QueryDerivation::rows(), None)).await?.0,

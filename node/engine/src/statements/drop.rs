@@ -112,7 +112,8 @@ pub(super) async fn live(
         None => false,
     };
     if !was_there && !if_exists && !request.is_repeated() {
-        return Err(Error::not_found(format!("there is no {kind} {name}"), "see what there is with: SHOW TABLES"));
+        return Err(Error::not_found(format!("there is no {kind} {name}"), "see what there is with: SHOW TABLES")
+            .with_code(ErrorCode::UndefinedTable));
     }
     request.summary(None)
 }
@@ -162,7 +163,8 @@ pub(super) fn schema_in_use(schema: &TableName, name: &str, entry: &CatalogEntry
 
 pub(super) fn no_schema(name: &TableName) -> Error {
     Error::not_found(
-        ErrorCode::UndefinedSchema.message(&[&name]),
+        format!("there is no schema {name}"),
         "one that CREATE SCHEMA has not made ends with its last table",
     )
+    .with_code(ErrorCode::UndefinedSchema)
 }

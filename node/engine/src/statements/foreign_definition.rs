@@ -68,10 +68,7 @@ pub(super) async fn plan(catalog: &Catalog<'_>, source: &QuerySource) -> Result<
     if replaces {
         catalog.replace_view(&folder, &view).await?;
     } else if !catalog.store()?.create(&file, bytes.clone()).await? && !is_written(request, &file, &bytes).await? {
-        return Err(Error::Conflict {
-            name: name.shown.clone(),
-            found: "another statement has just created it".into(),
-        });
+        return Err(Error::conflict(name.shown.clone(), "another statement has just created it"));
     }
     request.summary(None)
 }

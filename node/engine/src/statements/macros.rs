@@ -84,9 +84,10 @@ async fn create(catalog: &Catalog<'_>, text: &str, settings: &SessionSettings, c
     let exists = || match if_exists {
         IfExists::Keep => Ok(()),
         _ => Err(Error::invalid(
-            ErrorCode::DuplicateName.message(&[&noun, &name]),
+            format!("the {noun} {name} exists already"),
             format!("say CREATE OR REPLACE {}", noun.to_uppercase()),
-        )),
+        )
+        .with_code(ErrorCode::DuplicateName)),
     };
     let Some(file) = macro_file(name) else {
         if *if_exists != IfExists::Replace && settings.macros.contains_key(&name.name) {
@@ -147,7 +148,8 @@ async fn drop(catalog: &Catalog<'_>, settings: &SessionSettings, names: &[MacroN
         }
     }
     match names.first().filter(|_| !if_exists && !catalog.planning.is_repeated()) {
-        Some(name) => Err(Error::not_found(format!("there is no macro or function {name}"), "see SHOW FUNCTIONS")),
+        Some(name) => Err(Error::not_found(format!("there is no macro or function {name}"), "see SHOW FUNCTIONS")
+            .with_code(ErrorCode::UndefinedFunction)),
         None => Ok(()),
     }
 }
@@ -165,8 +167,10 @@ fn set_temporary(catalog: &Catalog<'_>, name: &str, definition: Option<&str>) ->
 
 fn check_change(catalog: &Catalog<'_>, name: &MacroName, file: &str) -> Result<()> {
     if catalog.is_in_transaction() {
-        let what = ErrorCode::ActiveTransaction.message(&[&format!("a change of the stored function or macro {name}")]);
-        return Err(Error::invalid(what, "run it after COMMIT, or make it TEMP"));
+        let what = format!("a change of the stored function or macro {name} cannot run inside a transaction");
+        return Err(
+            Error::invalid(what, "run it after COMMIT, or make it TEMP").with_code(ErrorCode::ActiveTransaction)
+        );
     }
     catalog.check_write(file.split_once('/').map_or(file, |(schema, _)| schema))
 }

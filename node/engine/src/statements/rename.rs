@@ -29,7 +29,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
         Some(_) if is_ours => {}
         Some(entry) => {
             let hint = format!("choose another name, or say DROP {} {} first", entry.keywords(), to.as_sql());
-            return Err(Error::invalid(ErrorCode::DuplicateName.message(&[&entry.kind(), &to]), hint));
+            return Err(Error::invalid(format!("the {} {to} exists already", entry.kind()), hint)
+                .with_code(ErrorCode::DuplicateName));
         }
         None => claim_folder(target).await?,
     }
@@ -97,8 +98,8 @@ async fn move_view(target: &StatementRequest<'_>, view: &ViewDefinition, old: &S
     let (store, file) = (target.catalog.store()?, ViewDefinition::file_name(&target.name.folder));
     let content = renamed_view(target, view)?.to_bytes()?;
     if !store.create(&file, content.clone()).await? && !is_written(target, &file, &content).await? {
-        let found = "another statement has just created it".into();
-        return Err(Error::Conflict { name: target.name.shown.clone(), found });
+        let found = "another statement has just created it";
+        return Err(Error::conflict(target.name.shown.clone(), found));
     }
     store.remove(old).await.map_err(Error::after_write)
 }

@@ -174,10 +174,8 @@ impl<'a> StatementRequest<'a> {
     /// Finds a column of the table, whatever its capitals.
     pub(super) fn column(&self, schema: &Schema, name: &str) -> Result<usize> {
         find_column(schema, name).ok_or_else(|| {
-            Error::invalid(
-                ErrorCode::MissingColumn.message(&[&self.name, &name]),
-                format!("its columns are: {}", names(schema)),
-            )
+            Error::invalid(format!("{} has no column {name}", self.name), format!("its columns are: {}", names(schema)))
+                .with_code(ErrorCode::MissingColumn)
         })
     }
 }

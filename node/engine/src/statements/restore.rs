@@ -16,7 +16,8 @@ pub(super) async fn restore(request: &StatementRequest<'_>, version: TableVersio
     let CatalogTable { log, snapshot: latest } = request.catalog.table(request.name).await?;
     let earlier = request.catalog.table_in(&request.name.folder, Some(version)).await?;
     let Some(CatalogTable { snapshot: earlier, .. }) = earlier else {
-        return Err(Error::not_found(ErrorCode::UndefinedTable.message(&[&request.name]), "it was dropped just now"));
+        return Err(Error::not_found(format!("there is no table {}", request.name), "it was dropped just now")
+            .with_code(ErrorCode::UndefinedTable));
     };
     let mut transaction = request.begin("RESTORE", Some(&latest), Isolation::Replaces);
     log.plan_restore(&mut transaction, &latest, &earlier).await?;

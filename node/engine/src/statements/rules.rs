@@ -83,7 +83,8 @@ pub(super) fn rename_in_rules(table: &mut TableMetadata, at: usize, to: &str) ->
             return Ok(text);
         }
         let mut rule = RuleExpression::stored(&text, used, &schema).map_err(|error| {
-            Error::invalid(format!("{from} cannot be renamed in the rule {text}: {error}"), "drop that rule first")
+            let what = format!("{from} cannot be renamed in the rule {text}: {error}");
+            error.reworded(what).with_hint("drop that rule first")
         })?;
         rule.rename_column(from, to);
         Ok(rule.to_stored())

@@ -8,7 +8,7 @@ use arrow::compute::{filter_record_batch, like};
 use shoal_delta::walk_folder;
 use shoal_ports::{Planning, StoredFile, TableFile, TableSource};
 use shoal_sql::TableName;
-use shoal_types::{Error, Format, Result};
+use shoal_types::{Error, ErrorCode, Format, Result};
 
 use super::request::batch;
 use crate::catalog::{Catalog, CatalogEntry};
@@ -26,7 +26,8 @@ pub(super) async fn rows(below: Option<&str>, pattern: Option<&str>, catalog: &C
         return Err(Error::not_found(
             format!("there is no table below '{below}'"),
             "see what there is with: SHOW TABLES",
-        ));
+        )
+        .with_code(ErrorCode::UndefinedTable));
     }
     let rows = entry_rows(tables.into_iter().collect())?;
     let Some(pattern) = pattern else { return Ok(rows) };

@@ -42,7 +42,7 @@ pub(super) async fn plan(
         return Ok(answer);
     }
     if request.returns_changes() && catalog.live(&statement.name.folder).await?.is_some() {
-        return Err(shoal_types::Error::invalid(
+        return Err(shoal_types::Error::not_supported(
             "RETURNING is not supported for a source",
             "read its rows with a query",
         ));

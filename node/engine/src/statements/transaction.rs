@@ -74,8 +74,10 @@ pub(super) async fn check_allowed(catalog: &Catalog<'_>, statement: &TableStatem
         return Ok(());
     }
     if catalog.with_transaction(|it| it.is_read_only) == Some(true) && !is_temporary {
-        let what = ErrorCode::ReadOnlyTransaction.message(&[&format!("{name} cannot be")]);
-        return Err(Error::invalid(what, "end it, and BEGIN without READ ONLY"));
+        let what = format!("{name} cannot be changed in a read-only transaction");
+        return Err(
+            Error::invalid(what, "end it, and BEGIN without READ ONLY").with_code(ErrorCode::ReadOnlyTransaction)
+        );
     }
     const OF_STREAMS: &str = "a change of a source, a materialized view or a sink";
     let what = match action {
@@ -90,7 +92,8 @@ pub(super) async fn check_allowed(catalog: &Catalog<'_>, statement: &TableStatem
         _ => return Ok(()),
     };
     Err(match catalog.is_in_transaction() {
-        true => Error::invalid(ErrorCode::ActiveTransaction.message(&[&what]), "run it after COMMIT"),
+        true => Error::invalid(format!("{what} cannot run inside a transaction"), "run it after COMMIT")
+            .with_code(ErrorCode::ActiveTransaction),
         false => Error::invalid(format!("{what} cannot have the temporary name {name}"), "name another schema"),
     })
 }
@@ -108,7 +111,7 @@ pub(super) fn check_tables_commit_together(catalog: &Catalog<'_>) -> Result<()> 
     let steps = session.map(|session| CommitSteps::of(&session)).unwrap_or_default();
     let ([one, other, ..], Some(why)) = (&steps.contested[..], steps.obstacle) else { return Ok(()) };
     let [one, other] = [one, other].map(|step| TableName::of_folder(&step.folder));
-    Err(Error::invalid(
+    Err(Error::not_supported(
         format!("a transaction can change only one existing table {why}, and this one would change {one} and {other}"),
         "COMMIT first; new tables, temporary tables and views do not count",
     ))

@@ -7,7 +7,7 @@ use arrow::array::{ArrayRef, Int64Array, StringArray, TimestampMillisecondArray}
 use shoal_delta::{DeltaLog, DropEnd, DroppedTable, Trash};
 use shoal_ports::Planning;
 use shoal_sql::{TableName, quoted_text};
-use shoal_types::{Error, JobPlan, Result};
+use shoal_types::{Error, ErrorCode, JobPlan, Result};
 
 use super::request::{StatementRequest, batch, rows_in};
 use crate::catalog::CatalogEntry;
@@ -28,7 +28,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, id: Option<&str>) -> Re
             return Err(Error::not_found(
                 format!("there is no dropped table {name}{id}; one that has expired or was purged cannot come back"),
                 "see what can with: SHOW DROPPED TABLES",
-            ));
+            )
+            .with_code(ErrorCode::UndefinedTable));
         }
     }
     catalog.forget(&name.folder);

@@ -27,13 +27,18 @@ pub(super) async fn plan(
             least_ms if asked_ms >= least_ms => asked_ms,
             least_ms => {
                 return Err(Error::invalid(
-                    ErrorCode::ShortRetention.message(&[&request.name, &hours(least_ms)])
-                        + "; a shorter retention can delete the files of a write under way",
+                    format!(
+                        "{} keeps removed files for {} hours; \
+                         a shorter retention can delete the files of a write under way",
+                        request.name,
+                        hours(least_ms)
+                    ),
                     format!(
                         "if nothing else uses the table now, say VACUUM {name} RETAIN {} HOURS FORCE",
                         hours(asked_ms)
                     ),
-                ));
+                )
+                .with_code(ErrorCode::ShortRetention));
             }
         },
     };

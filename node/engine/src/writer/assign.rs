@@ -43,9 +43,9 @@ pub fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> 
         let value = (!rows.is_empty()).then(|| array_value_to_string(&rows, 0).ok()).flatten().unwrap_or_default();
         let value: String = value.chars().take(SHOWN_CHARS_MAX).collect();
         // Literals of any kind arrive as texts.
-        let misfit = match values.data_type() {
-            from if from.is_string() => ErrorCode::InvalidText.message(&[&value, &name]),
-            from => ErrorCode::OutOfRange.message(&[&sql_type_name(from), &value, &name]),
+        let (misfit, code) = match values.data_type() {
+            from if from.is_string() => (format!("the value '{value}'"), ErrorCode::InvalidText),
+            from => (format!("the {} value '{value}'", sql_type_name(from)), ErrorCode::OutOfRange),
         };
         // CAST knows no structs or maps, and would take a number for days.
         let remedy = match () {
@@ -56,9 +56,10 @@ pub fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> 
         let to = sql_type_name(to);
         let reason = if let ArrowError::SchemaError(reason) = error { format!(": {reason}") } else { String::new() };
         Error::invalid(
-            format!("{misfit}, which is {to}{reason}"),
+            format!("{misfit} does not fit the column {name}, which is {to}{reason}"),
             format!("nothing was changed; correct the value{remedy}"),
         )
+        .with_code(code)
     })
 }
 

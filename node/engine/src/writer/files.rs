@@ -153,8 +153,11 @@ pub(super) fn conform(rows: &RecordBatch, sources: &[Option<usize>], schema: &Sc
             None => new_null_array(field.data_type(), rows.num_rows()),
         };
         if !field.is_nullable() && values.logical_null_count() > 0 {
-            let what = ErrorCode::NullViolation.message(&[&field.name()]);
-            return Err(external(Error::invalid(what, "nothing was changed; give a value, or leave those rows out")));
+            let what = format!("the value NULL does not fit the column {}, which is NOT NULL", field.name());
+            return Err(external(
+                Error::invalid(what, "nothing was changed; give a value, or leave those rows out")
+                    .with_code(ErrorCode::NullViolation),
+            ));
         }
         columns.push(values);
     }
@@ -225,9 +228,8 @@ impl<'a> FileWriter<'a> {
         for run in partition(&keys)?.ranges() {
             let value = |(key, at): (&ArrayRef, &usize)| {
                 let name = self.schema.field(*at).name();
-                serialise(key, run.start).map_err(|error| {
-                    external(Error::invalid(format!("the partition column {name}: {error}"), error.hint()))
-                })
+                serialise(key, run.start)
+                    .map_err(|error| external(error.reworded(format!("the partition column {name}: {error}"))))
             };
             let values = keys.iter().zip(&self.layout.partition_columns).map(value).collect::<DfResult<_>>()?;
             self.write_run(values, &stored.slice(run.start, run.len())).await?;

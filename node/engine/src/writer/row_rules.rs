@@ -86,7 +86,9 @@ impl RowRules {
             let evaluator = match rule.expression(schema) {
                 Some((text, used)) => {
                     let failed = |error: Error, hint: &str| {
-                        Error::invalid(format!("{} cannot be evaluated: {error}", rule.describe(schema)), hint)
+                        error
+                            .reworded(format!("{} cannot be evaluated: {error}", rule.describe(schema)))
+                            .with_hint(hint)
                     };
                     let expression = RuleExpression::stored(text, used, schema).map_err(|error| {
                         failed(error, "drop the rule with ALTER TABLE, or write with the engine that declared it")
@@ -140,13 +142,15 @@ impl RowRule {
             return Ok(());
         }
         let (row, schema) = (holds.iter().take_while(|holds| *holds == Some(true)).count(), rows.schema());
-        let (mut what, mut before) = (ErrorCode::CheckViolation.message(&[&self.describe(&schema)]), ':');
+        let (mut what, mut before) = (format!("a row violates {}", self.describe(&schema)), ':');
         for at in (0..rows.num_columns()).filter(|at| self.uses(*at, &schema)) {
             let values = ArrayFormatter::try_new(rows.column(at), &FormatOptions::new().with_null("NULL"))?;
             what += &format!("{before} {} is {:.80}", schema.field(at).name(), values.value(row).try_to_string()?);
             before = ',';
         }
-        Err(external(Error::invalid(what, format!("nothing was changed; {remedy}"))))
+        Err(external(
+            Error::invalid(what, format!("nothing was changed; {remedy}")).with_code(ErrorCode::CheckViolation),
+        ))
     }
 }
 

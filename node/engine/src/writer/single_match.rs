@@ -8,7 +8,7 @@ use datafusion::common::{Result as DfResult, exec_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf};
 use shoal_arrow::error::external;
 use shoal_sql::RowAction;
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 /// The function [`RowAction::SINGLE_MATCH`]. The matches of a row are ranked with deletions first, then updates.
 pub(crate) fn single_match_function() -> Arc<ScalarUDF> {
@@ -22,6 +22,7 @@ pub(crate) fn several_matches() -> Error {
         "nothing was changed; keep one source row for each key, for example with \
          QUALIFY row_number() OVER (PARTITION BY id ORDER BY changed DESC) = 1",
     )
+    .with_code(ErrorCode::SeveralMatches)
 }
 
 fn single_match(arguments: &[ColumnarValue]) -> DfResult<ColumnarValue> {

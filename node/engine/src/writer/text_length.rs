@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray};
 use arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::assign::used_items;
 
@@ -61,7 +61,8 @@ fn check_lengths(values: &dyn Array, lengths: &mut dyn Iterator<Item = Option<u3
                         "the value '{text:.80}' is too long for the column {column}, which holds {length} characters"
                     ),
                     format!("nothing was changed; cut it with left(…, {length}), or declare VARCHAR without a length"),
-                ))
+                )
+                .with_code(ErrorCode::TooLong))
             });
         }
         _ => Vec::new(),

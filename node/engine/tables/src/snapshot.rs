@@ -10,7 +10,7 @@ use std::os::unix::fs::MetadataExt;
 
 use serde::{Deserialize, Serialize};
 use shoal_ports::{TableFile, TableSource};
-use shoal_types::{ChunkId, Error, Manifest, RemoteFile, Result};
+use shoal_types::{ChunkId, Error, ErrorCode, Manifest, RemoteFile, Result};
 
 pub use member::ZipMember;
 pub use source::{ByteSource, ScanCounters};
@@ -145,6 +145,7 @@ pub(crate) fn modified_ns(path: &str) -> Result<u128> {
 
 fn unreadable(path: &str, error: &std::io::Error) -> Error {
     Error::not_found(format!("cannot read {path}: {error}"), "check the path and its permissions")
+        .with_code(ErrorCode::UndefinedFile)
 }
 
 #[cfg(test)]

@@ -68,9 +68,7 @@ impl ObjectRef {
     /// That the client has asked for this version, if for any.
     fn is_wanted(&self, manifest: &Manifest, headers: &HeaderMap) -> Result<()> {
         match is_unwanted(headers, &manifest.etag) || is_too_new(headers, manifest.modified_ms) {
-            true => {
-                Err(Error::Conflict { name: self.name.to_string(), found: format!("it has ETag {}", manifest.etag) })
-            }
+            true => Err(Error::conflict(self.name.to_string(), format!("it has ETag {}", manifest.etag))),
             false => Ok(()),
         }
     }

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use shoal_runtime::{Answer, Peer, UnpublishedObject};
-use shoal_types::{Error, JobOptions, JobWork, Query, QuerySource, Result};
+use shoal_types::{Error, ErrorCode, JobOptions, JobWork, Query, QuerySource, Result};
 
 use self::accept::{AnswerForm, RECORDS_TYPE};
 use crate::caller::AsCaller;
@@ -172,7 +172,11 @@ fn parse(body: Result<Bytes, BytesRejection>) -> Result<SqlRequest, ErrorReply> 
     if body.len() > SQL_BYTES_MAX + session.len() + session.matches(['"', '\\']).count() {
         return Err(too_long());
     }
-    request.map_err(|error| {
-        Error::invalid(format!("the body is not a query: {error}"), r#"send {"sql": "select 1"}, as JSON"#).into()
-    })
+    request.map_err(|error| not_a_query(&error.to_string(), r#"send {"sql": "select 1"}, as JSON"#).into())
+}
+
+/// Refuses a body, for the reason that serde gives.
+pub(super) fn not_a_query(why: &str, hint: &str) -> Error {
+    let code = why.starts_with("unknown field").then_some(ErrorCode::UnknownField);
+    Error::invalid(format!("the body is not a query: {why}"), hint).with_code(code)
 }

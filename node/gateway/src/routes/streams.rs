@@ -51,8 +51,7 @@ pub(crate) async fn watch(
     AsCaller(peer): AsCaller,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Response, ErrorReply> {
-    let refused =
-        |why: String| Error::invalid(format!("the body is not a query: {why}"), r#"send {"sql": "select 1"}"#);
+    let refused = |why: String| super::sql::not_a_query(&why, r#"send {"sql": "select 1"}"#);
     let body = body.map_err(|error| refused(error.body_text()))?;
     let WatchRequest { sql } = serde_json::from_slice(&body).map_err(|error| refused(error.to_string()))?;
     let names = peer.tables_of(sql).await?;

@@ -1,53 +1,38 @@
 use data_encoding::BASE64;
-use serde::ser::SerializeMap;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use shoal_types::{Error, wire};
 
-/// An error, for people (`message`, `hint`), scripts (`kind`, and in JSON `code`) and our own
-/// client (`detail`).
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// An error, for people (`message`, `hint`), scripts (`kind`, `code`) and our own client (`detail`).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorView {
     /// The error's variant, in snake case: `not_found`, `no_quorum`, …
     pub kind: String,
+    /// The name of its [`ErrorCode`](shoal_types::ErrorCode), which the reader's release may not know.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<String>,
     pub message: String,
     /// What to do next; empty when there is nothing to say.
     pub hint: String,
     /// The typed error as a wire frame in base64, so that nothing is lost on
     /// the way to a client that knows the type.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
 }
 
 impl ErrorView {
-    /// The error that was meant. One from a peer of another version, whose
-    /// detail says nothing here, is told by its words.
+    /// Returns the typed error. If `detail` cannot be decoded, the other fields make it.
     pub fn into_error(self) -> Error {
         let typed = self
             .detail
             .as_deref()
             .and_then(|detail| BASE64.decode(detail.as_bytes()).ok())
             .and_then(|frame| wire::decode::<Error>(&frame).ok());
+        let code = self.code.and_then(|code| code.parse().ok());
         match typed {
             Some(error) => error,
-            None if self.kind == "not_found" => Error::NotFound { what: self.message, hint: self.hint },
-            None => Error::Invalid { what: self.message, hint: self.hint },
+            None if self.kind == "not_found" => Error::NotFound { what: self.message, hint: self.hint, code },
+            None => Error::Invalid { what: self.message, hint: self.hint, code },
         }
-    }
-}
-
-impl Serialize for ErrorView {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut keys = serializer.serialize_map(None)?;
-        keys.serialize_entry("kind", &self.kind)?;
-        if let Some(code) = self.clone().into_error().code() {
-            keys.serialize_entry("code", code.as_str())?;
-        }
-        keys.serialize_entry("message", &self.message)?;
-        keys.serialize_entry("hint", &self.hint)?;
-        if let Some(detail) = &self.detail {
-            keys.serialize_entry("detail", detail)?;
-        }
-        keys.end()
     }
 }
 
@@ -56,6 +41,7 @@ impl From<&Error> for ErrorView {
         let error = error.clone().for_users();
         Self {
             kind: kind(&error).into(),
+            code: error.code().map(|code| code.to_string()),
             message: error.to_string(),
             hint: error.hint(),
             detail: wire::encode(&error).ok().map(|frame| BASE64.encode(&frame)),
@@ -92,11 +78,12 @@ mod tests {
     }
 
     #[test]
-    fn an_error_without_a_detail_is_told_by_its_words() {
-        let view = ErrorView { kind: "not_found".into(), message: "no x".into(), hint: "h".into(), detail: None };
-        assert_eq!(view.into_error(), Error::not_found("no x", "h"));
-        let view =
-            ErrorView { kind: "new".into(), message: "m".into(), hint: String::new(), detail: Some("AAAA".into()) };
-        assert_eq!(view.into_error(), Error::invalid("m", ""));
+    fn an_error_without_a_readable_detail_is_made_from_the_other_fields() {
+        let read = |json| serde_json::from_str::<ErrorView>(json).unwrap().into_error();
+        assert_eq!(read(r#"{"kind": "not_found", "message": "no x", "hint": "h"}"#), Error::not_found("no x", "h"));
+        let unknown = r#"{"kind": "new", "code": "new", "message": "m", "hint": "", "detail": "AAAA"}"#;
+        assert_eq!(read(unknown), Error::invalid("m", ""));
+        let lost = r#"{"kind": "conflict", "code": "lost_sight_of", "message": "m", "hint": "", "detail": "AAAA"}"#;
+        assert!(read(lost).is_lost_sight_of());
     }
 }

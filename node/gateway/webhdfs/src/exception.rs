@@ -108,6 +108,8 @@ impl IntoResponse for Exception {
 
 #[cfg(test)]
 mod tests {
+    use shoal_types::ErrorCode;
+
     use super::*;
 
     #[test]
@@ -115,12 +117,12 @@ mod tests {
         let class = |error| Exception::from(error).class;
         assert_eq!(class(Error::NoQuorum { what: "b/k".into(), answered: 1, needed: 2 }), ExceptionClass::Retriable);
         assert_eq!(class(Error::Timeout { what: "an append".into(), ms: 1 }), ExceptionClass::Io);
-        let created = |found: &str| {
-            let conflict = Error::Conflict { name: "b/k".into(), found: found.into() };
+        let created = |code: Option<ErrorCode>| {
+            let conflict = Error::conflict("b/k", "others").with_code(code);
             Exception::of_creating(&Path::parse("/b/k").unwrap(), conflict).class
         };
         assert_eq!(
-            (created("it has ETag 7"), created(Error::IN_DOUBT)),
+            (created(None), created(Some(ErrorCode::UnknownOutcome))),
             (ExceptionClass::FileAlreadyExists, ExceptionClass::Io)
         );
     }

@@ -94,7 +94,11 @@ impl SchemaRegistry {
             serde_json::from_slice(&body[..body.len().min(2 * SCHEMA_BYTES_MAX)]).unwrap_or_default()
         }
         let body = dialer.get(&format!("{}{path}", self.url), |body| parse(body)["error_code"] == UNKNOWN_ID).await;
-        match body.map_err(|error| self.error(&format!("fails: {error}"), &error.hint()))?.as_deref().map(parse) {
+        match body
+            .map_err(|error| self.error(&format!("fails: {error}"), &error.hint()).with_code(error.code()))?
+            .as_deref()
+            .map(parse)
+        {
             Some(answer) if text_of(&answer).is_empty() => {
                 Err(self.error(&format!("answers {path} with what is no schema"), "check the option schema_registry"))
             }

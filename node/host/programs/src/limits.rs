@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use shoal_ports::Program;
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 use tokio::time::Instant;
 
 use crate::family::Family;
@@ -39,7 +39,8 @@ pub(crate) async fn exceeded(program: &Program, family: Family) -> Error {
         Ok(Excess::Memory) => Error::invalid(
             format!("{} used more than {} of memory and was ended", describe(program), size(limits.memory_bytes)),
             "if it needs more: --memory SIZE",
-        ),
+        )
+        .with_code(ErrorCode::MemoryLimit),
         Ok(Excess::Processes) => Error::invalid(
             format!("{} started more than {PROCESSES_MAX} processes and was ended", describe(program)),
             "look for a loop that starts processes and does not wait for them",
@@ -78,4 +79,5 @@ pub(crate) fn endless(program: &Program) -> Error {
         format!("{} wrote more than {most} and was ended", describe(program)),
         "if that is right: --max-output SIZE",
     )
+    .with_code(ErrorCode::OutputLimit)
 }

@@ -4,7 +4,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
 use shoal_ports::Program;
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 /// Characters of a command, and of what it reads, that messages repeat.
 const COMMAND_CHARS_MAX: usize = 200;
@@ -62,14 +62,16 @@ pub(crate) fn failed(program: &Program, status: ExitStatus, stderr: &str) -> Err
         _ if lacks_files(stderr) => "what the command does not name goes along by --file FILE, also a whole folder",
         _ => "",
     };
-    Error::invalid(format!("{} {how}{last_words}", describe(program)), hint)
+    let code = if status.code() == Some(127) { ErrorCode::CommandNotFound } else { ErrorCode::TaskFailed };
+    Error::invalid(format!("{} {how}{last_words}", describe(program)), hint).with_code(code)
 }
 
 /// Like [`failed`], for a program that answers requests. If it got SIGKILL or SIGTERM, its task is tried again.
 pub(crate) fn failed_to_answer(program: &Program, status: ExitStatus, stderr: &str) -> Error {
     let error = failed(program, status, stderr);
     if matches!(status.signal(), Some(9 | 15)) {
-        Error::invalid(error.to_string(), Error::KILLED_PROCESS_HINT)
+        let hint = "the machine may have run out of memory: run fewer tasks at once, or smaller ones";
+        error.with_hint(hint).with_code(ErrorCode::KilledProcess)
     } else {
         error
     }
@@ -118,6 +120,25 @@ mod tests {
         for other in ["python3 x.py", "grep x | sort", "false || grep x", "cd /x && grep x", "grep x; false", "", "a |"]
         {
             assert!(!ends_in_grep(other), "{other}");
+        }
+    }
+
+    #[test]
+    fn the_code_of_a_failed_program_follows_its_status_and_not_its_output() {
+        let program = Program {
+            job: shoal_types::JobId::from_bytes([0; 10]),
+            command: "python3 x.py".into(),
+            files: Vec::new(),
+            limits: Default::default(),
+            environment: Vec::new(),
+            role: "map".into(),
+            reads: String::new(),
+        };
+        let code = |status, stderr| failed_to_answer(&program, ExitStatus::from_raw(status), stderr).code();
+        for stderr in ["ValueError: codec not supported", "t has no column x", "sh ended with exit code 127"] {
+            assert_eq!(code(1 << 8, stderr), Some(ErrorCode::TaskFailed));
+            assert_eq!(code(127 << 8, stderr), Some(ErrorCode::CommandNotFound));
+            assert_eq!(code(9, stderr), Some(ErrorCode::KilledProcess));
         }
     }
 

@@ -181,7 +181,7 @@ impl Worker {
                 let why = "a program that waited to be asked again has ended";
                 Err(Error::NotReady { peer: PeerId::from_bytes([0; 32]), why: why.into() })
             }
-            _ => Err(Error::invalid(
+            _ => Err(Error::task_failed(
                 format!("{} ended before its answer was whole; {last_words}", describe(program)),
                 "it is to answer each Arrow stream with another one, end mark included",
             )),

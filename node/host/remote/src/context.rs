@@ -53,7 +53,7 @@ impl Context {
         // Any user of the mesh can add a credential, so its endpoint needs the owner's consent too.
         for endpoint in settings.endpoints() {
             self.guard.locate(endpoint).map_err(|error| {
-                Error::invalid(format!("the endpoint of the credential '{}': {error}", credential.name), error.hint())
+                error.reworded(format!("the endpoint of the credential '{}': {error}", credential.name))
             })?;
         }
         Ok(settings)

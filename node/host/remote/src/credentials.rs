@@ -8,7 +8,7 @@ mod settings;
 
 use std::collections::BTreeMap;
 
-use shoal_types::{Credential, Error, Result, SecretText};
+use shoal_types::{Credential, Error, ErrorCode, Result, SecretText};
 
 pub use file::CredentialFile;
 pub(crate) use settings::{Origin, Role, Settings};
@@ -100,7 +100,8 @@ pub fn check_credential(credential: &Credential) -> Result<()> {
         return Err(Error::invalid(
             format!("there is no setting '{}'", if is_word { key.as_str() } else { "…" }),
             hint,
-        ));
+        )
+        .with_code(ErrorCode::UndefinedSetting));
     }
     if settings.is_empty() {
         return Err(Error::invalid(format!("the credential '{name}' has no settings"), hint));

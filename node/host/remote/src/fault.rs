@@ -8,7 +8,7 @@ use std::fmt;
 use reqwest::StatusCode;
 use reqwest::header::HeaderMap;
 use serde_json::Value;
-use shoal_types::{Error, RemoteFile, shown_url};
+use shoal_types::{Error, ErrorCode, RemoteFile, shown_url};
 
 use crate::credentials::{Origin, Settings};
 use crate::location::{Location, Service};
@@ -172,7 +172,8 @@ impl Fault {
             Self::Refused(refusal) if refusal.lacks_bucket() => Error::not_found(
                 what(&format!("there is no bucket '{}'", location.bucket)),
                 "check its name and the endpoint; Shoal creates no buckets in other stores",
-            ),
+            )
+            .with_code(ErrorCode::UndefinedFile),
             Self::Refused(refusal) => {
                 let answer = settings.scrub(&refusal.to_string());
                 let is_about_keys = matches!(refusal.status.as_u16(), 401 | 403)

@@ -57,9 +57,10 @@ impl Guard {
         }
         match &self.0 {
             Some(prefixes) if !prefixes.iter().any(|prefix| prefix.covers(&location)) => Err(Error::invalid(
-                ErrorCode::RemoteNotAllowed.message(&[&shown_url(url)]),
+                format!("the peer is not allowed to reach '{}'", shown_url(url)),
                 format!("its owner allows that by starting it with: shoal up --allow-remote {}", location.base),
-            )),
+            )
+            .with_code(ErrorCode::RemoteNotAllowed)),
             _ => Ok(location),
         }
     }

@@ -151,7 +151,8 @@ impl Web {
             let next = next.ok().filter(|next| matches!(next.scheme(), "http" | "https"));
             let next = next.ok_or_else(|| failed("redirects to what is no web URL".into(), String::new()))?;
             let located = self.context.guard.locate(next.as_str());
-            location = located.map_err(|error| failed(format!("redirects, and {error}"), error.hint()))?;
+            location = located
+                .map_err(|error| failed(format!("redirects, and {error}"), error.hint()).with_code(error.code()))?;
         }
         Err(failed(format!("redirects more than {REDIRECTS_MAX} times"), "it may need a login in a browser".into()))
     }

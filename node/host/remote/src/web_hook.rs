@@ -89,7 +89,8 @@ impl Dialer {
                 });
             };
             let next = self.0.guard.locate(next.as_str());
-            location = next.map_err(|error| failed(format!("redirects, and {error}"), &error.hint()))?;
+            location =
+                next.map_err(|error| failed(format!("redirects, and {error}"), &error.hint()).with_code(error.code()))?;
         }
         Err(failed(format!("redirects more than {} times", web::REDIRECTS_MAX), "").into())
     }

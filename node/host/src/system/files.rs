@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use globset::GlobBuilder;
 use shoal_ports::{LocalFiles, TableFile, TableSource, TableStore};
-use shoal_types::{Error, JobId, ProgramFile, Result};
+use shoal_types::{Error, ErrorCode, JobId, ProgramFile, Result};
 
 use super::table_store::LocalTableStore;
 
@@ -39,7 +39,9 @@ impl LocalFiles for SystemFiles {
                          mesh"
                     .to_owned(),
             };
-            return Err(Error::not_found(format!("there is no file '{pattern}'"), hint));
+            return Err(
+                Error::not_found(format!("there is no file '{pattern}'"), hint).with_code(ErrorCode::UndefinedFile)
+            );
         }
         files.into_iter().map(table_file).collect()
     }

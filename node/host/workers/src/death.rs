@@ -45,7 +45,7 @@ impl Death {
     /// The error of the call that has ended the worker.
     pub(crate) fn call_error(&self, call: &str) -> Error {
         let (how, hint) = self.describe();
-        Error::invalid(format!("{call} failed: its worker process {how}{}", quote(&self.last_words)), hint)
+        Error::task_failed(format!("{call} failed: its worker process {how}{}", quote(&self.last_words)), hint)
     }
 
     /// The error of a worker that has ended before its handshake.

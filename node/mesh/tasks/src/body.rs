@@ -150,9 +150,27 @@ pub(crate) fn call_user<T>(name: &str, place: &dyn Display, call: impl FnOnce() 
         Err(Unwind::Panic(text)) => ("panicked", text),
         Err(Unwind::Mesh(error)) => return Err(error),
     };
-    Err(Error::invalid(format!("the task '{name}' {verb} {place}: {text}"), ""))
+    Err(Error::task_failed(format!("the task '{name}' {verb} {place}: {text}"), ""))
 }
 
 fn wrong_input(name: &str) -> Error {
     Error::bug(format!("the task '{name}' was given the input of another kind of task"))
+}
+
+#[cfg(test)]
+mod tests {
+    use shoal_types::ErrorCode;
+
+    use super::*;
+
+    #[test]
+    fn the_text_of_a_failure_or_a_panic_does_not_decide_its_code() {
+        for text in ["codec not supported", "t has no column x", "x ended with exit code 127"] {
+            let failed = call_user::<()>("t", &"here", || Err(text.into()));
+            let panicked = call_user::<()>("t", &"here", || panic!("{text}"));
+            for error in [failed.unwrap_err(), panicked.unwrap_err()] {
+                assert!(error.is(ErrorCode::TaskFailed) && error.to_string().contains(text), "{error:?}");
+            }
+        }
+    }
 }

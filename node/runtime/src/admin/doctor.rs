@@ -74,7 +74,8 @@ impl Services {
         };
         match self.timeout("an echo", ECHO_TIME_MAX, echo).await {
             Err(Error::Timeout { .. }) => {
-                Err(Error::invalid(ErrorCode::LongPacketsLost.message(&[&format_args!("{ECHO_KIB} KiB")]), ""))
+                Err(Error::invalid(format!("short messages pass, but one of {ECHO_KIB} KiB does not"), "")
+                    .with_code(ErrorCode::LongPacketsLost))
             }
             Ok(()) | Err(_) => Ok(()),
         }

@@ -194,9 +194,10 @@ impl Planning for Tables {
                     bytes += frame.len();
                     if bytes > bound {
                         return Err(Error::invalid(
-                            ErrorCode::SubqueryTooLarge.message(&[&bound]),
+                            format!("a subquery that should give one value gives more than {bound} bytes"),
                             "add an aggregate or LIMIT 1 to it",
-                        ));
+                        )
+                        .with_code(ErrorCode::SubqueryTooLarge));
                     }
                     claim = claim.and_then(|claim| claim.record(Some(&frame)));
                     frames.push(frame);
@@ -395,9 +396,10 @@ pub(super) fn has_hidden_part(path: &str) -> bool {
 fn some(files: Vec<TableFile>, table: &str) -> Result<Vec<TableFile>> {
     if files.is_empty() {
         return Err(Error::not_found(
-            ErrorCode::UndefinedTable.message(&[&format!("'{table}': no object of the mesh has that name")]),
+            format!("there is no table '{table}': no object of the mesh has that name"),
             "see what there is with: shoal ls; bring a local file in with: shoal put FILE BUCKET/",
-        ));
+        )
+        .with_code(ErrorCode::UndefinedTable));
     }
     Ok(files)
 }

@@ -132,7 +132,7 @@ impl Keeper {
             && (error.class() != ErrorClass::Retry || self.failures >= FAILURES_UNTOLD)
         {
             let stop = (has_stopped(error, self.failures) && !error.to_string().starts_with(STOPPED))
-                .then(|| Error::invalid(format!("{STOPPED}{error}"), error.hint()));
+                .then(|| error.reworded(format!("{STOPPED}{error}")));
             streams.report(&name, &live, Some(stop.as_ref().unwrap_or(error))).await;
         }
         next

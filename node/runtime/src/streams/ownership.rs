@@ -50,7 +50,7 @@ impl Streams {
                 (found.creator, found.error) = (heir.clone(), None);
                 Ok(true)
             });
-            let changed = || Error::Conflict { name: name.to_string(), found: "it is being moved or dropped".into() };
+            let changed = || Error::conflict(name.to_string(), "it is being moved or dropped");
             let adopted = adopted.await?.ok_or_else(changed)?;
             self.announce(name, &adopted);
         }

@@ -56,7 +56,7 @@ impl Streams {
                 found.moving_to = Some(to.clone());
                 Ok(found.readers == live.readers)
             });
-            let changed = || Error::Conflict { name: from.to_string(), found: "it has just been changed".into() };
+            let changed = || Error::conflict(from.to_string(), "it has just been changed");
             let sealed = sealed.await?.ok_or_else(changed)?;
             self.finish_move(from, &sealed).await
         })

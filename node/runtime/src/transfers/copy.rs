@@ -8,7 +8,7 @@ use shoal_cluster::common::client_load::ClientRequest;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::objects::request::{ContentMd5, ContentOptions};
 use shoal_ports::ByteStream;
-use shoal_types::{Error, Location, Result, Transfer, TransferOutcome, shown_url};
+use shoal_types::{Error, ErrorCode, Location, Result, Transfer, TransferOutcome, shown_url};
 
 use crate::transfers::{COPIES_AT_ONCE, COPY_BYTES, Transfers};
 
@@ -48,7 +48,10 @@ impl Transfers {
             }
             Location::Url(url) => {
                 let remote = self.remote()?;
-                let missing = || Error::not_found(format!("there is no file '{}'", shown_url(url)), "");
+                let missing = || {
+                    Error::not_found(format!("there is no file '{}'", shown_url(url)), "")
+                        .with_code(ErrorCode::UndefinedFile)
+                };
                 let file = remote.head(url).await?.ok_or_else(missing)?;
                 Ok((file.version.clone(), remote.stream(&file)))
             }

@@ -294,22 +294,22 @@ impl RunArgs {
 
     /// Gives the error of a failed process the hints that only this side knows.
     fn with_better_hint(&self, error: Error) -> Error {
-        let is_not_found = error.is(ErrorCode::CommandNotFound);
-        match error {
-            Error::Invalid { what, hint } if is_not_found => {
-                let hint = match files::failed_crlf_script(&what) {
-                    Some(script) => format!("'{script}' has Windows line ends, which break its #! line: dos2unix it"),
-                    None if self.each.is_some() && what.starts_with("map '{}' ") => {
-                        "to run each line as a command: 'sh -c {}'".to_owned()
-                    }
-                    None => return Error::Invalid { what, hint },
-                };
-                Error::invalid(what, hint)
+        let map = self.map.as_deref().or(self.command.as_deref());
+        match error.code() {
+            Some(ErrorCode::CommandNotFound) => match files::failed_crlf_script(&error.to_string()) {
+                Some(script) => {
+                    error.with_hint(format!("'{script}' has Windows line ends, which break its #! line: dos2unix it"))
+                }
+                None if self.each.is_some() && map == Some("{}") => {
+                    error.with_hint("to run each line as a command: 'sh -c {}'")
+                }
+                None => error,
+            },
+            // With --reduce, the process that has failed may be a reducer, to which this advice does not apply.
+            Some(ErrorCode::TaskFailed) if error.hint().is_empty() && self.each.is_some() && self.reduce.is_none() => {
+                error.with_hint("--keep-going runs the other lines; with --output, --resume runs what is missing")
             }
-            Error::Invalid { what, hint } if hint.is_empty() && self.each.is_some() && what.starts_with("map '") => {
-                Error::invalid(what, "--keep-going runs the other lines; with --output, --resume runs what is missing")
-            }
-            other => other,
+            _ => error,
         }
     }
 }

@@ -14,7 +14,7 @@ pub fn spark_error(class: &str, message: impl Display) -> Error {
 
 /// Refuses something that Spark has and Shoal lacks. `remedy` may be empty.
 pub fn unsupported(what: impl Display, remedy: &str) -> Error {
-    Error::invalid(format!("[UNSUPPORTED_FEATURE] Shoal does not support {what}."), remedy)
+    Error::not_supported(format!("[UNSUPPORTED_FEATURE] Shoal does not support {what}."), remedy)
 }
 
 /// Returns the class that a message begins with.

@@ -76,7 +76,7 @@ impl PlanRunner {
         let check =
             async { self.submit(schema_drop_check(folder), "Spark: check a rename", None).await?.collect().await };
         check.await.map(drop).map_err(|error| match error {
-            Error::Invalid { what, .. } => Error::invalid(what, "if its files are to move, rename it in shoal sql"),
+            error @ Error::Invalid { .. } => error.with_hint("if its files are to move, rename it in shoal sql"),
             other => other,
         })
     }

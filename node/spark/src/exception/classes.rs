@@ -161,29 +161,30 @@ pub(super) fn exception_of(class: Option<&str>, message: &str, error: &Error) ->
     }
 }
 
-/// Returns Spark's class for an error that the engine raises by itself, in the words of Shoal's SQL.
-pub(super) fn of_engine_error(error: &Error, text: &str) -> Option<&'static str> {
-    let begins = |starts: &[&str]| starts.iter().any(|start| text.starts_with(start));
-    let code = ErrorCode::of_message(text);
+/// Returns Spark's class for an error that the engine raises by itself.
+pub(super) fn of_engine_error(error: &Error) -> Option<&'static str> {
     Some(match error {
-        Error::Invalid { .. } if code == Some(ErrorCode::Overflow) => "ARITHMETIC_OVERFLOW",
-        Error::Invalid { .. } if code == Some(ErrorCode::DivisionByZero) => "DIVIDE_BY_ZERO",
-        Error::Invalid { .. } if code == Some(ErrorCode::SeveralRows) => "SCALAR_SUBQUERY_TOO_MANY_ROWS",
-        Error::Invalid { .. } if code == Some(ErrorCode::SeveralMatches) => {
-            "DELTA_MULTIPLE_SOURCE_ROW_MATCHING_TARGET_ROW_IN_MERGE"
-        }
-        Error::Invalid { .. } if code == Some(ErrorCode::NullViolation) => "DELTA_NOT_NULL_CONSTRAINT_VIOLATED",
-        Error::Invalid { .. } if code == Some(ErrorCode::CheckViolation) => "DELTA_VIOLATE_CONSTRAINT_WITH_VALUES",
-        Error::Invalid { .. } if code == Some(ErrorCode::TooLong) => "DELTA_EXCEED_CHAR_VARCHAR_LIMIT",
+        Error::Invalid { code, .. } | Error::NotFound { code, .. } => return code.and_then(of_code),
         Error::Conflict { .. } if !error.is_in_doubt() => "DELTA_CONCURRENT_APPEND",
-        Error::NotFound { .. } if code == Some(ErrorCode::UndefinedSchema) => "SCHEMA_NOT_FOUND",
-        Error::NotFound { .. } if code == Some(ErrorCode::UndefinedTable) && !text.contains('\'') => {
-            "TABLE_OR_VIEW_NOT_FOUND"
-        }
-        Error::NotFound { .. } if begins(&["there is no", "cannot read"]) => "PATH_NOT_FOUND",
         Error::BadData { .. } | Error::WrongGuess { .. } => "FAILED_READ_FILE.NO_HINT",
         Error::Cancelled => "OPERATION_CANCELED",
         Error::Bug { .. } => "INTERNAL_ERROR",
+        _ => return None,
+    })
+}
+
+fn of_code(code: ErrorCode) -> Option<&'static str> {
+    Some(match code {
+        ErrorCode::Overflow => "ARITHMETIC_OVERFLOW",
+        ErrorCode::DivisionByZero => "DIVIDE_BY_ZERO",
+        ErrorCode::SeveralRows => "SCALAR_SUBQUERY_TOO_MANY_ROWS",
+        ErrorCode::SeveralMatches => "DELTA_MULTIPLE_SOURCE_ROW_MATCHING_TARGET_ROW_IN_MERGE",
+        ErrorCode::NullViolation => "DELTA_NOT_NULL_CONSTRAINT_VIOLATED",
+        ErrorCode::CheckViolation => "DELTA_VIOLATE_CONSTRAINT_WITH_VALUES",
+        ErrorCode::TooLong => "DELTA_EXCEED_CHAR_VARCHAR_LIMIT",
+        ErrorCode::UndefinedSchema => "SCHEMA_NOT_FOUND",
+        ErrorCode::UndefinedTable => "TABLE_OR_VIEW_NOT_FOUND",
+        ErrorCode::UndefinedFile => "PATH_NOT_FOUND",
         _ => return None,
     })
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use serde_json::{Value as Json, json};
 use shoal_spark_plan::spark_error;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -96,7 +96,7 @@ impl QueryHandle {
             None | Some("") => Ok(()),
             Some(error) => {
                 let what = format!("An error occurred in the function of foreachBatch: {error}");
-                Err(spark_error("FOREACH_BATCH_USER_FUNCTION_ERROR", what))
+                Err(spark_error("FOREACH_BATCH_USER_FUNCTION_ERROR", what).with_code(ErrorCode::TaskFailed))
             }
         }
     }

@@ -68,7 +68,8 @@ impl PlanRunner {
             short if short.is(ErrorCode::ShortRetention) => Error::invalid(
                 format!("[DELTA_VACUUM_RETENTION_PERIOD_TOO_SHORT] {short}"),
                 format!("if nothing else uses the table now, set {RETENTION_CHECK} to false"),
-            ),
+            )
+            .with_code(ErrorCode::ShortRetention),
             other => other,
         })?;
         let files = files.iter().filter_map(|batch| batch.column(0).as_string_opt::<i32>()).flatten().flatten();

@@ -165,14 +165,13 @@ impl Job {
         let is_stormy = self.deaths.iter().any(|places| places.iter().all(|place| self.has_finished(*place)));
         if self.time.is_some() && !is_stormy && is_pattern(&deaths) {
             let peers: Vec<String> = deaths.iter().map(|death| death.peer.short().to_string()).collect();
-            return Some(Error::invalid(
-                format!(
-                    "{}: {}",
-                    ErrorCode::DeadlyTask.message(&[&format!("{id} ({})", stage.title())]),
-                    peers.join(", ")
-                ),
-                "their logs tell why; if they ran out of memory, lower --task-memory, or limit a program's memory",
-            ));
+            return Some(
+                Error::invalid(
+                    format!("task {id} ({}) takes down the peers that run it: {}", stage.title(), peers.join(", ")),
+                    "their logs tell why; if they ran out of memory, lower --task-memory, or limit a program's memory",
+                )
+                .with_code(ErrorCode::DeadlyTask),
+            );
         }
         let count = u32::try_from(deaths.len()).unwrap_or(u32::MAX);
         let cause = Error::Unreachable { peer: deaths.first()?.peer, why: "it died while it ran the task".into() };

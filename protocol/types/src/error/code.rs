@@ -1,18 +1,19 @@
-//! Codes that tell errors apart more finely than the variants of [`Error`], which cannot gain fields.
+//! Codes that tell errors apart more finely than the variants of [`Error`].
 //!
-//! One table makes each coded message and recognises it again, so no other file searches our own texts. Peers of
-//! other releases recognise these words too: to reword a message, put the new form first, and keep the old one.
+//! An error gets its code where it is made. Programs decide by the code, so a message can be reworded freely.
 
-use std::fmt::{self, Display, Write};
+use std::fmt::{self, Display};
+use std::str::FromStr;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::Error;
 
-/// Stands for a name or a value in the form of a message.
-const HOLE: &str = "{}";
-
 macro_rules! codes {
-    ($($(#[$doc:meta])* $code:ident = $name:literal, [$($form:expr),*];)*) => {
+    ($($(#[$doc:meta])* $code:ident = $name:literal;)*) => {
         /// The cause of an [`Error`], for programs that act on it. See [`Error::code`].
+        ///
+        /// It is serialized as [its name](Self::as_str).
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
         #[non_exhaustive]
         pub enum ErrorCode {
@@ -20,7 +21,6 @@ macro_rules! codes {
         }
 
         impl ErrorCode {
-            /// All codes. Of several that fit a message, the first counts.
             pub const ALL: &[Self] = &[$(Self::$code),*];
 
             /// The value of the key `code` in JSON.
@@ -29,98 +29,83 @@ macro_rules! codes {
                     $(Self::$code => $name,)*
                 }
             }
-
-            /// How its messages begin. Shoal writes the first form; others are those of earlier releases or libraries.
-            fn forms(self) -> &'static [&'static str] {
-                match self {
-                    $(Self::$code => &[$($form),*],)*
-                }
-            }
         }
     };
 }
 
 codes! {
     /// A write may have been made, and a repeat may make it twice.
-    LostSightOf = "lost_sight_of", [Error::LOST_SIGHT_OF];
+    LostSightOf = "lost_sight_of";
     /// A write may have been made.
-    UnknownOutcome = "unknown_outcome", [Error::IN_DOUBT];
-    /// The process of a task was killed from outside. Its hint tells that, since its message is the program's.
-    KilledProcess = "killed_process", [];
-    OverQuota = "over_quota", [Error::OVER_QUOTA];
+    UnknownOutcome = "unknown_outcome";
+    /// The process of a task was killed from outside. The task is retried.
+    KilledProcess = "killed_process";
+    OverQuota = "over_quota";
     /// Another coordinator has the job.
-    Superseded = "superseded", ["another coordinator has taken it over"];
+    Superseded = "superseded";
     /// The peers that run a task die of it.
-    DeadlyTask = "deadly_task", ["task {} takes down the peers that run it", "the statement takes down the peers"];
+    DeadlyTask = "deadly_task";
     /// A peer's directory is a copy, or was rolled back.
-    ForgottenPromises = "forgotten_promises", ["peer {} has forgotten what it promised"];
+    ForgottenPromises = "forgotten_promises";
     /// The way to a peer carries short packets, and drops long ones.
-    LongPacketsLost = "long_packets_lost", ["short messages pass, but one of {} does not"];
+    LongPacketsLost = "long_packets_lost";
     /// The peer was started without `--allow-exec`.
-    RunsNoPrograms = "runs_no_programs", ["it runs no programs"];
+    RunsNoPrograms = "runs_no_programs";
     /// The peer's `--allow-remote` does not cover a URL.
-    RemoteNotAllowed = "remote_not_allowed", ["the peer is not allowed to reach '{}'"];
-    UnknownRoute = "unknown_route", ["there is nothing at /{}"];
-    UnknownParameter = "unknown_parameter", ["{} /{} takes no parameter '{}'"];
-    UnknownField = "unknown_field", ["the body is not a query: unknown field"];
-    SubqueryTooLarge = "subquery_too_large", ["a subquery that should give one value gives more than {} bytes"];
-    Syntax = "syntax", ["expected {}", "Unterminated"];
-    UndefinedTable = "undefined_table", ["there is no table {}", "there is no view {}"];
-    UndefinedFile = "undefined_file", ["there is nothing named '{}'"];
-    UndefinedSchema = "undefined_schema", ["there is no schema {}"];
-    UndefinedColumn = "undefined_column", ["there is no column {}"];
+    RemoteNotAllowed = "remote_not_allowed";
+    UnknownRoute = "unknown_route";
+    UnknownParameter = "unknown_parameter";
+    UnknownField = "unknown_field";
+    SubqueryTooLarge = "subquery_too_large";
+    Syntax = "syntax";
+    UndefinedTable = "undefined_table";
+    UndefinedFile = "undefined_file";
+    UndefinedSchema = "undefined_schema";
+    UndefinedColumn = "undefined_column";
     /// The shell has not found a program.
-    CommandNotFound = "command_not_found", ["{} ended with exit code 127"];
+    CommandNotFound = "command_not_found";
     /// A vacuum would delete files that a write may still need.
-    ShortRetention = "short_retention", ["{} keeps removed files for {} hours"];
-    UndefinedFunction = "undefined_function", ["there is no function {}", "{}No function matches the given name"];
-    UndefinedType = "undefined_type", ["Unsupported SQL type {}"];
-    UndefinedTimeZone = "undefined_time_zone", ["there is no time zone '{}'"];
-    UndefinedSavepoint = "undefined_savepoint", ["there is no savepoint {}"];
-    UndefinedSetting = "undefined_setting", ["there is no setting {}", "SHOW {}is not there"];
+    ShortRetention = "short_retention";
+    UndefinedFunction = "undefined_function";
+    UndefinedType = "undefined_type";
+    UndefinedTimeZone = "undefined_time_zone";
+    UndefinedSavepoint = "undefined_savepoint";
+    UndefinedSetting = "undefined_setting";
     /// Values of two types meet, and neither converts to the other.
-    TypeMismatch = "type_mismatch", ["the types {} and {} do not meet in {}"];
-    SeveralRows = "several_rows", ["a subquery used as a value gave more than one row"];
-    SeveralMatches = "several_matches", ["a row of the table matches several {}"];
-    NegativeRoot = "negative_root", ["cannot take square root"];
-    InvalidPattern = "invalid_pattern", ["Regular expression did not compile"];
-    DivisionByZero = "division_by_zero", ["division by zero"];
-    Overflow = "overflow", ["a result is too large for its type: {}", "a result is too large", "a sum is too large"];
-    NullViolation = "null_violation", ["the value NULL does not fit the column {}, which is NOT NULL"];
-    TooLong = "too_long", ["the value '{}' is too long for the column {}"];
-    /// A text is no date, time or interval.
-    InvalidTime = "invalid_time", ["'{}' is no DATE", "Error parsing timestamp", "Invalid input syntax for type interval"];
-    /// A text is no value of the type that it is converted to.
-    InvalidText = "invalid_text", ["the value '{}' does not fit the column {}", "'{}' is no {}"];
-    OutOfRange = "out_of_range", ["the {} value '{}' does not fit the column {}", "Can't cast value"];
-    CheckViolation = "check_violation", ["a row violates {}"];
-    DuplicateSchema = "duplicate_schema", ["the schema {} exists already"];
-    DuplicateName = "duplicate_name", ["the {} {} exists already"];
+    TypeMismatch = "type_mismatch";
+    SeveralRows = "several_rows";
+    SeveralMatches = "several_matches";
+    NegativeRoot = "negative_root";
+    InvalidPattern = "invalid_pattern";
+    DivisionByZero = "division_by_zero";
+    Overflow = "overflow";
+    NullViolation = "null_violation";
+    TooLong = "too_long";
+    /// A string is not a valid date, time or interval.
+    InvalidTime = "invalid_time";
+    /// A string is not a value of the type that it is converted to.
+    InvalidText = "invalid_text";
+    OutOfRange = "out_of_range";
+    CheckViolation = "check_violation";
+    DuplicateSchema = "duplicate_schema";
+    DuplicateName = "duplicate_name";
     /// A table lacks a column that is written or named as its key.
-    MissingColumn = "missing_column", ["{} has no column {}"];
-    AmbiguousColumn = "ambiguous_column", ["{} may mean several columns"];
-    Ungrouped = "ungrouped", ["{} is neither in GROUP BY nor within an aggregate"];
-    ReadOnlyTransaction = "read_only_transaction", ["{} changed in a read-only transaction"];
-    ActiveTransaction = "active_transaction", ["{} cannot run inside a transaction"];
-    NotSupported = "not_supported", ["{} is not supported", "a transaction can change only", "{}not supported"];
-}
-
-impl ErrorCode {
-    /// Writes the beginning of a message with this code, with a part for each of its holes.
-    pub fn message(self, parts: &[&dyn Display]) -> String {
-        let mut pieces = self.forms().first().unwrap_or(&HOLE).split(HOLE);
-        let mut message = pieces.next().unwrap_or_default().to_owned();
-        for (part, piece) in parts.iter().zip(pieces) {
-            // Writing to a string cannot fail.
-            let _ = write!(message, "{part}{piece}");
-        }
-        message
-    }
-
-    /// Returns the code of a message that has lost its [`Error`], as one that was printed.
-    pub fn of_message(message: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|code| code.forms().iter().any(|form| begins_as(message, form)))
-    }
+    MissingColumn = "missing_column";
+    AmbiguousColumn = "ambiguous_column";
+    Ungrouped = "ungrouped";
+    ReadOnlyTransaction = "read_only_transaction";
+    ActiveTransaction = "active_transaction";
+    NotSupported = "not_supported";
+    /// A user's own code has failed: a Rust task or actor, a Python function, or a program.
+    TaskFailed = "task_failed";
+    /// A program has exceeded its memory limit.
+    MemoryLimit = "memory_limit";
+    /// A program has exceeded its output limit.
+    OutputLimit = "output_limit";
+    /// A write was not made, because other writers kept changing the name.
+    Contended = "contended";
+    /// A partly delivered answer was lost, and computing it again gave other bytes.
+    AnswerLost = "answer_lost";
 }
 
 impl Display for ErrorCode {
@@ -129,52 +114,39 @@ impl Display for ErrorCode {
     }
 }
 
-impl Error {
-    /// Returns the cause of this error, if its variant does not tell all that programs act on.
-    pub fn code(&self) -> Option<ErrorCode> {
-        match self {
-            Self::Invalid { what, hint } if hint == Self::KILLED_PROCESS_HINT && !what.starts_with(Self::IN_DOUBT) => {
-                Some(ErrorCode::KilledProcess)
-            }
-            Self::Invalid { what, .. } | Self::NotFound { what, .. } | Self::Conflict { found: what, .. } => {
-                ErrorCode::of_message(what)
-            }
-            Self::Exhausted { cause, .. } => cause.code(),
-            _ => None,
-        }
-    }
+impl FromStr for ErrorCode {
+    type Err = Error;
 
-    /// Whether this error has a code.
-    pub fn is(&self, code: ErrorCode) -> bool {
-        self.code() == Some(code)
+    fn from_str(name: &str) -> Result<Self, Error> {
+        let code = Self::ALL.iter().copied().find(|code| code.as_str() == name);
+        code.ok_or_else(|| Error::invalid(format!("'{name:.80}' is not an error code of this release"), ""))
     }
 }
 
-fn begins_as(message: &str, form: &str) -> bool {
-    let mut pieces = form.split(HOLE);
-    let rest = pieces.next().and_then(|start| message.strip_prefix(start));
-    rest.and_then(|rest| pieces.try_fold(rest, |rest, piece| Some(rest.split_once(piece)?.1))).is_some()
+impl Serialize for ErrorCode {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
+    }
+}
+
+impl<'de> Deserialize<'de> for ErrorCode {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::wire;
 
     #[test]
-    fn each_message_is_recognised_as_the_code_that_made_it() {
-        for code in ErrorCode::ALL.iter().copied().filter(|code| *code != ErrorCode::KilledProcess) {
-            let message = code.message(&[&"x", &"y", &"z"]);
-            assert_eq!(Error::invalid(format!("{message} (line 1, column 8)"), "").code(), Some(code), "{message}");
+    fn a_code_is_serialized_as_its_name() {
+        for &code in ErrorCode::ALL {
+            let encoded = wire::encode(&code).unwrap();
+            assert_eq!(encoded, wire::encode(&code.as_str()).unwrap());
+            assert_eq!(wire::decode::<ErrorCode>(&encoded), Ok(code));
         }
-    }
-
-    #[test]
-    fn a_name_or_a_cause_in_a_message_does_not_change_its_code() {
-        let no_table = Error::not_found(ErrorCode::UndefinedTable.message(&[&Error::IN_DOUBT]), "");
-        assert!(no_table.is(ErrorCode::UndefinedTable) && !no_table.is_in_doubt());
-        assert!(no_table.after_write().is(ErrorCode::UnknownOutcome));
-        let killed = Error::invalid("division by zero", Error::KILLED_PROCESS_HINT);
-        assert!(Error::exhausted("1.2", 3, killed).is(ErrorCode::KilledProcess));
-        assert_eq!(Error::invalid("anything else", "").code(), None);
+        assert!("no_such_code".parse::<ErrorCode>().is_err());
     }
 }

@@ -63,10 +63,10 @@ impl ObjectName {
 
     fn check(text: String) -> Result<Self, Error> {
         let complain = |why: &str| {
-            Err(Error::Invalid {
-                what: format!("'{}' is not an object name: {why}", text.chars().take(120).collect::<String>()),
-                hint: "a name is BUCKET/KEY, for example trips/2026/january.parquet".into(),
-            })
+            Err(Error::invalid(
+                format!("'{}' is not an object name: {why}", text.chars().take(120).collect::<String>()),
+                "a name is BUCKET/KEY, for example trips/2026/january.parquet",
+            ))
         };
         let (bucket, key) = text.split_once('/').unwrap_or((&text, ""));
         if let Some(why) = BucketName::complaint(bucket) {

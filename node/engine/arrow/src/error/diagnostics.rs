@@ -9,6 +9,8 @@ use datafusion::common::{Column, DataFusionError, SchemaError};
 use datafusion::sql::sqlparser::tokenizer::{Location, Span};
 use shoal_types::{Error, ErrorCode};
 
+use super::{code_by_start, invalid_text_code, library_code, parser_code, says};
+
 const LOOK: &str = "see what a table holds with: SELECT * FROM '…' LIMIT 5";
 
 /// The most columns that a message lists.
@@ -21,16 +23,21 @@ pub(super) fn query(error: &DataFusionError, root: &DataFusionError) -> Error {
         source_position(Span::new(start, start))
     });
     let at = at.unwrap_or_default();
-    let (what, hint) = match root {
+    let converted = match root {
         DataFusionError::SchemaError(error, _) => schema(error),
-        DataFusionError::SQL(error, _) => (error.to_string().replace("sql parser error: ", ""), LOOK.to_owned()),
-        DataFusionError::Plan(what)
-        | DataFusionError::Execution(what)
-        | DataFusionError::NotImplemented(what)
-        | DataFusionError::Internal(what) => plan(what),
+        DataFusionError::SQL(error, _) => {
+            let what = error.to_string().replace("sql parser error: ", "");
+            Error::invalid(&what, LOOK).with_code(parser_code(&what))
+        }
+        DataFusionError::NotImplemented(what) => {
+            let error = plan(what);
+            let code = error.code().unwrap_or(ErrorCode::NotSupported);
+            error.with_code(code)
+        }
+        DataFusionError::Plan(what) | DataFusionError::Execution(what) | DataFusionError::Internal(what) => plan(what),
         other => plan(&other.strip_backtrace()),
     };
-    Error::invalid(format!("{what}{at}"), hint)
+    converted.reworded(format!("{converted}{at}"))
 }
 
 /// Formats a source position for a message; empty if the position is unknown.
@@ -81,22 +88,23 @@ pub fn refuse_unknown_schemes<'n>(names: impl Iterator<Item = &'n str>) -> shoal
     Ok(())
 }
 
-fn schema(error: &SchemaError) -> (String, String) {
+fn schema(error: &SchemaError) -> Error {
     match error {
         SchemaError::FieldNotFound { field, valid_fields } => {
             let hint = match valid_fields.len() {
                 0 => "a text is written in single quotes: 'abc'".to_owned(),
                 _ => format!("there are: {}; a text is written in single quotes", list_columns(valid_fields)),
             };
-            (ErrorCode::UndefinedColumn.message(&[&format_column(field)]), hint)
+            Error::invalid(format!("there is no column {}", format_column(field)), hint)
+                .with_code(ErrorCode::UndefinedColumn)
         }
         SchemaError::AmbiguousReference { field } => {
             let name = field.name();
             let hint = format!("say of which, as in: a.{name}; of two in the answer, name one with AS");
-            (ErrorCode::AmbiguousColumn.message(&[&name]), hint)
+            Error::invalid(format!("{name} may mean several columns"), hint).with_code(ErrorCode::AmbiguousColumn)
         }
         SchemaError::DuplicateQualifiedField { name, .. } | SchemaError::DuplicateUnqualifiedField { name } => {
-            (format!("two columns are called {name}"), "name one of them with AS".to_owned())
+            Error::invalid(format!("two columns are called {name}"), "name one of them with AS")
         }
     }
 }
@@ -126,72 +134,84 @@ fn list_columns(columns: &[Column]) -> String {
     names.join(", ")
 }
 
-/// Translates a planner message into a message and a hint.
-fn plan(message: &str) -> (String, String) {
+/// Translates a planner message into an error with a hint.
+fn plan(message: &str) -> Error {
+    // These come first, because they quote a value, which may contain the words of any other message.
+    if let Some(code) = code_by_start(message) {
+        return Error::invalid(plain(message), LOOK).with_code(code);
+    }
+    if let Some(error) = cast_error(message) {
+        return error;
+    }
     if let Some(column) = between(message, "column \"", "\" must appear in the GROUP BY") {
         let column = column.rsplit('.').next().unwrap_or(column);
-        let what = ErrorCode::Ungrouped.message(&[&column]);
-        return (what, format!("add it to GROUP BY, or take one value of each group: any_value({column})"));
+        let what = format!("{column} is neither in GROUP BY nor within an aggregate");
+        return Error::invalid(
+            what,
+            format!("add it to GROUP BY, or take one value of each group: any_value({column})"),
+        )
+        .with_code(ErrorCode::Ungrouped);
     }
-    if let Some(name) = between(message, "Invalid function '", "'") {
+    if let Some(name) = between(message, "Invalid function '", "'").filter(|_| says(message, "Invalid function ")) {
         // DataFusion suggests the nearest name, however distant it is.
         let near = |other: &&str| levenshtein(name, other) <= name.len().div_ceil(3);
         let hint = match between(message, "Did you mean '", "'").filter(near) {
             Some(other) => format!("did you mean {other}?"),
             None => "SQL's functions are listed in docs/reference/sql.md".to_owned(),
         };
-        return (ErrorCode::UndefinedFunction.message(&[&name]), hint);
+        return Error::invalid(format!("there is no function {name}"), hint).with_code(ErrorCode::UndefinedFunction);
     }
     if let Some(name) = between(message, "table function '", "' not found") {
         let hint = "SHOW FUNCTIONS lists them; files are listed by shoal ls, and read by their pattern: FROM '*.csv'";
-        return (ErrorCode::UndefinedFunction.message(&[&name]), hint.to_owned());
+        return Error::invalid(format!("there is no function {name}"), hint).with_code(ErrorCode::UndefinedFunction);
     }
     if let Some(name) = message.strip_prefix("Unsupported SQL type ") {
         let hint = "docs/reference/sql.md lists the types; the widest whole number is DECIMAL(38, 0)";
-        return (format!("Unsupported SQL type {}", plain(name)), hint.to_owned());
+        return Error::invalid(format!("Unsupported SQL type {}", plain(name)), hint)
+            .with_code(ErrorCode::UndefinedType);
     }
     if message.contains("min/max was called with") {
         let hint = "greatest(a, b) and least(a, b) choose among values, and ORDER BY … LIMIT n gives the first n";
-        return ("min and max take one argument".to_owned(), hint.to_owned());
+        return Error::invalid("min and max take one argument", hint);
     }
     if message.contains("Projections require unique expression names") {
         let name = between(message, "the expression \"", "\" at position").unwrap_or("the same");
         let name = name.rsplit(" AS ").next().unwrap_or(name);
-        return (format!("two columns of the answer are called {name}"), "name one of them with AS".to_owned());
+        return Error::invalid(format!("two columns of the answer are called {name}"), "name one of them with AS");
     }
-    if message.contains("does not support logical expression") || message.contains("outer reference") {
+    if message.contains("does not support logical expression") || says(message, "outer reference") {
         let what = "a subquery depends on the row around it in a way that is not supported";
         let hint = "compare with = in its WHERE; for the nearest row by time write ASOF JOIN; else join its tables, and \
                     keep the first row of each: QUALIFY row_number() OVER (PARTITION BY … ORDER BY …) = 1";
-        return (what.to_owned(), hint.to_owned());
+        return Error::not_supported(what, hint);
     }
     if let Some(types) = between(message, "Cannot coerce arithmetic expression ", " to valid types") {
-        return (format!("there is no {}", sql_types(types)), "cast one side to the type of the other".to_owned());
+        return Error::invalid(format!("there is no {}", sql_types(types)), "cast one side to the type of the other");
     }
     if let (Some(name), Some(given)) = (between(message, "Function '", "'"), between(message, "(DataType: ", ")")) {
         let what = format!("{name} takes no {}", sql_types(given));
-        return (what, format!("cast the argument, as: {name}(cast(… AS DOUBLE))"));
+        return Error::invalid(what, format!("cast the argument, as: {name}(cast(… AS DOUBLE))"));
     }
     // A function that checks its own arguments says what it takes.
     if let Some(what) = between(message, "coercion failed with: Error during planning: ", ". No function matches") {
-        return (what.to_owned(), LOOK.to_owned());
+        return Error::invalid(what, LOOK);
     }
     if let Some((_, given)) = message.split_once("' returning ").filter(|_| message.contains("non-boolean predicate")) {
         let what = format!("a condition is wanted, and a {} is there", sql_types(given));
-        return (what, "compare it with something, as: x = 'abc'".to_owned());
+        return Error::invalid(what, "compare it with something, as: x = 'abc'");
     }
-    if let Some((value, to)) = uncastable(message) {
-        return (format!("{value} is no {to}"), format!("try_cast(… AS {to}) gives NULL for what is none"));
-    }
-    (plain(message), LOOK.to_owned())
+    Error::invalid(plain(message), LOOK).with_code(library_code(message))
 }
 
-/// Extracts the value and target type from the message of a failed cast.
-pub(super) fn uncastable(message: &str) -> Option<(String, String)> {
+/// Translates the message of a failed cast of a string.
+pub(super) fn cast_error(message: &str) -> Option<Error> {
     let (_, rest) = message.split_once("Cannot cast string ")?;
     let (value, to) = rest.rsplit_once(" to value of ")?;
     let to = to.split(" type").next().unwrap_or(to);
-    Some((value.to_owned(), sql_types(to)))
+    let code = to.parse().map_or(ErrorCode::InvalidText, |to| invalid_text_code(&to));
+    let to = sql_types(to);
+    let hint = format!("try_cast(… AS {to}) gives NULL for what is none");
+    Some(Error::invalid(format!("{value} is no {to}"), hint).with_code(code))
 }
 
 fn between<'m>(message: &'m str, before: &str, after: &str) -> Option<&'m str> {
@@ -199,8 +219,8 @@ fn between<'m>(message: &'m str, before: &str, after: &str) -> Option<&'m str> {
     rest.split_once(after).map(|(found, _)| found)
 }
 
-/// Strips DataFusion's prefixes and debug output from a message.
-pub(super) fn plain(message: &str) -> String {
+/// Strips the prefixes that DataFusion and Arrow put before a message.
+pub(super) fn without_prefixes(message: &str) -> &str {
     const PREFIXES: [&str; 8] = [
         "Error during planning: ",
         "Execution error: ",
@@ -215,6 +235,12 @@ pub(super) fn plain(message: &str) -> String {
     while let Some(rest) = PREFIXES.iter().find_map(|giver| message.strip_prefix(giver)) {
         message = rest;
     }
+    message
+}
+
+/// Strips DataFusion's prefixes and debug output from a message.
+pub(super) fn plain(message: &str) -> String {
+    let message = without_prefixes(message);
     // A regex error draws the pattern with a marker; its last line gives the reason.
     if message.starts_with("regex parse error") {
         let why = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
@@ -265,6 +291,10 @@ pub(super) fn sql_types(text: &str) -> String {
 mod tests {
     use super::*;
 
+    fn texts(error: &Error) -> (String, String) {
+        (error.to_string(), error.hint())
+    }
+
     #[test]
     fn a_message_has_no_structures_of_the_planner() {
         for (message, expected) in [
@@ -292,7 +322,7 @@ mod tests {
             ),
             ("Invalid function 'frobnicate'.\nDid you mean 'concat'?", "there is no function frobnicate"),
         ] {
-            let (what, hint) = plan(message);
+            let (what, hint) = texts(&plan(message));
             assert_eq!(what, expected);
             assert!(!hint.is_empty() && !hint.contains("concat"), "{hint}");
         }
@@ -308,9 +338,10 @@ mod tests {
 
     #[test]
     fn types_are_called_as_in_sql() {
-        let (what, _) = plan("Cannot coerce arithmetic expression Int32 + Utf8View to valid types");
+        let (what, _) = texts(&plan("Cannot coerce arithmetic expression Int32 + Utf8View to valid types"));
         assert_eq!(what, "there is no INTEGER + VARCHAR");
-        let (what, hint) = plan("Arrow error: Cast error: Cannot cast string '2024-13-01' to value of Date32 type");
+        let (what, hint) =
+            texts(&plan("Arrow error: Cast error: Cannot cast string '2024-13-01' to value of Date32 type"));
         assert_eq!(what, "'2024-13-01' is no DATE");
         assert!(hint.contains("try_cast"));
     }
@@ -320,7 +351,7 @@ mod tests {
         let columns =
             vec![Column::new(Some("a"), "id"), Column::new(Some("b"), "id"), Column::new(Some("a"), "First name")];
         let error = SchemaError::FieldNotFound { field: Box::new(Column::from_name("idd")), valid_fields: columns };
-        let (what, hint) = schema(&error);
+        let (what, hint) = texts(&schema(&error));
         assert_eq!(what, "there is no column idd");
         assert!(hint.starts_with("there are: a.id, b.id, \"First name\";"), "{hint}");
     }

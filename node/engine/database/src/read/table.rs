@@ -134,7 +134,9 @@ async fn find_table(connection: &Connection, url: &DatabaseUrl) -> Result<String
     let Some(found) = connection.rows(FIND_TABLE, &[url.table()?]).await?.pop() else {
         let hint =
             "a name with capitals needs double quotes; to list the tables, read ?table=information_schema.tables";
-        return Err(Error::not_found(ErrorCode::UndefinedTable.message(&[&format!("'{url}'")]), hint).into());
+        return Err(Error::not_found(format!("there is no table '{url}'"), hint)
+            .with_code(ErrorCode::UndefinedTable)
+            .into());
     };
     Ok(format!("{}.{}", quote_name(found.try_get(0)?), quote_name(found.try_get(1)?)))
 }
@@ -145,7 +147,8 @@ fn check_names(columns: &[Column], url: &DatabaseUrl) -> Result<()> {
         return Err(Error::invalid(format!("two columns of '{url}' are called {name}"), "name one of them with AS"));
     }
     match url.text_columns.iter().find(|name| !names.contains(name)) {
-        Some(name) => Err(Error::invalid(format!("'{url}' has no column {name}"), "check the parameter text")),
+        Some(name) => Err(Error::invalid(format!("'{url}' has no column {name}"), "check the parameter text")
+            .with_code(ErrorCode::MissingColumn)),
         None => Ok(()),
     }
 }

@@ -1,7 +1,7 @@
 //! What the server's catalogue says of a table, and whether a source can follow it.
 
 use serde::Deserialize;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::json::JsonField;
 use super::spec::{DeclaredColumn, SourceSpec};
@@ -190,7 +190,8 @@ impl CatalogTable {
                 "it has: {names}; add the column there, or follow a change there with ALTER SOURCE … DROP COLUMN \
                  {name}, or RENAME COLUMN {name} TO …"
             );
-            return Err(Error::invalid(format!("the table {table} has no column {name}"), hint));
+            return Err(Error::invalid(format!("the table {table} has no column {name}"), hint)
+                .with_code(ErrorCode::MissingColumn));
         };
         if stored.is_generated {
             let what = format!("the column {name} of {table} is generated, and replication leaves it out");

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 use tokio_postgres::types::Type;
 
 use crate::DatabaseUrl;
@@ -97,6 +97,7 @@ impl Target {
             alike.min_by_key(|(_, own)| **own != name).map(|(at, _)| at).ok_or_else(|| {
                 let hint = format!("name the query's columns with AS; the table has: {}", own.join(", "));
                 Error::invalid(format!("the table {self} has no column {name}"), hint)
+                    .with_code(ErrorCode::MissingColumn)
             })
         };
         let (mut names, mut types) = (Vec::new(), Vec::new());

@@ -201,7 +201,7 @@ fn placeholder_at(command: &str, at: usize, quoting: Quoting) -> Result<Option<(
 }
 
 fn unknown(placeholder: &str) -> Error {
-    Error::invalid(
+    Error::not_supported(
         format!("the placeholder {placeholder} is not supported"),
         "there are {}, {.}, {/}, {//}, {/.} and {#}; for columns: 'line={}; set -- $line; program \"$1\" \"$2\"'",
     )

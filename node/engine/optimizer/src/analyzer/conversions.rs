@@ -27,7 +27,7 @@ use shoal_functions::{
     DOUBLE_DIGITS, STORED_QUOTIENT_SCALE, exact_digits, float_as_decimal, is_quotient, is_wide_decimal, nearest_double,
     refuse_span_without_unit,
 };
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 use self::table::{Conversion, Family, conversion, item_type, refusal};
 pub use self::warnings::conversion_warnings;
@@ -126,7 +126,10 @@ fn conversions(operands: &[Operand], place: &str) -> DfResult<Vec<Conversion>> {
         if let Some(text) = operand.text().filter(|text| !text.contains(':'))
             && found.contains(&Conversion::TextIsRead(Family::Time))
         {
-            return Err(external(Error::invalid(format!("'{text}' is no TIME"), "write it as '08:30:00'")));
+            return Err(external(
+                Error::invalid(format!("'{text}' is no TIME"), "write it as '08:30:00'")
+                    .with_code(ErrorCode::InvalidTime),
+            ));
         }
     }
     Ok(found)
@@ -135,7 +138,9 @@ fn conversions(operands: &[Operand], place: &str) -> DfResult<Vec<Conversion>> {
 /// An exact quotient is no `'NaN'`. A query that needs one is planned with floats instead.
 fn check_has_digits(operand: &Operand) -> DfResult<()> {
     match operand.text().filter(|text| decimal_of(text.trim()).is_none()) {
-        Some(text) => plan_err!("'{text}' is no exact number"),
+        Some(text) => {
+            Err(external(Error::invalid(format!("'{text}' is no exact number"), "").with_code(ErrorCode::InvalidText)))
+        }
         None => Ok(()),
     }
 }

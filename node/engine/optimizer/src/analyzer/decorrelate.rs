@@ -161,5 +161,5 @@ fn rewrite_values(names: &UniqueNames, node: LogicalPlan, renamed: &[(Column, Co
 }
 
 fn unsupported(what: &str, hint: &str) -> DataFusionError {
-    external(Error::invalid(format!("{what} is not supported"), hint))
+    external(Error::not_supported(format!("{what} is not supported"), hint))
 }

@@ -15,7 +15,7 @@ use datafusion::sql::sqlparser::ast::{
     OrderByOptions, OrderBySort, SelectItem, Spanned, Value, WildcardAdditionalOptions, WindowSpec, WindowType,
 };
 use shoal_arrow::error::source_position;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::scope::{self, Relation, Scope};
 use super::{Binder, NamePriority};
@@ -48,7 +48,7 @@ impl Binder<'_> {
             JoinConstraint::On(condition) => split(condition, &mut terms),
             JoinConstraint::None => {}
             JoinConstraint::Using(_) | JoinConstraint::Natural => {
-                return Err(refused("ASOF JOIN with USING is not supported"));
+                return Err(refused("ASOF JOIN with USING is not supported").with_code(ErrorCode::NotSupported));
             }
         }
         let mut right = self.relation(&mut join.relation)?;

@@ -226,7 +226,8 @@ fn there_are(all: &[WildcardColumn]) -> String {
 fn column<'a>(name: &Ident, all: &'a [WildcardColumn]) -> Result<&'a WildcardColumn> {
     let exact = all.iter().find(|column| column.name == name.value);
     exact.or_else(|| all.iter().find(|column| scope::matches(name, &column.name))).ok_or_else(|| {
-        Error::invalid(ErrorCode::UndefinedColumn.message(&[&name.value]) + &source_position(name.span), there_are(all))
+        Error::invalid(format!("there is no column {}{}", name.value, source_position(name.span)), there_are(all))
+            .with_code(ErrorCode::UndefinedColumn)
     })
 }
 
@@ -247,7 +248,7 @@ fn left_out<'a>(options: &WildcardAdditionalOptions, all: &'a [WildcardColumn]) 
         found.extend(all.iter().filter(|column| column.name == *spelling && is_of_table(column)));
         if found.len() == before {
             let what = format!("the star has no column {} of that table{}", name.value, source_position(name.span));
-            return Err(Error::invalid(what, there_are(all)));
+            return Err(Error::invalid(what, there_are(all)).with_code(ErrorCode::MissingColumn));
         }
     }
     Ok(found)

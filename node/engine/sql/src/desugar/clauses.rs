@@ -32,7 +32,7 @@ pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
 
 /// Builds the error for an unsupported clause, with an alternative as its hint.
 fn unsupported_clause(clause: &str, at: Span, instead: impl Into<String>) -> Error {
-    Error::invalid(format!("{clause} is not supported{}", source_position(at)), instead)
+    Error::not_supported(format!("{clause} is not supported{}", source_position(at)), instead)
 }
 
 struct ClauseRewriter {

@@ -60,7 +60,7 @@ pub(super) fn desugar(table: &mut TableFactor) -> Result<()> {
 }
 
 fn unsupported_error(what: &str, hint: &str) -> Error {
-    Error::invalid(format!("{what} is not supported"), hint)
+    Error::not_supported(format!("{what} is not supported"), hint)
 }
 
 /// Builds a query with one filtered aggregate per value, grouped by all other columns.

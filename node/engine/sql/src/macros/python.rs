@@ -8,11 +8,13 @@
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 
+use datafusion::common::DataFusionError;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{Expr, Ident, Query, Value};
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 use serde::Serialize;
+use shoal_arrow::error::external;
 use shoal_types::{Error, ProgramNeeds, Result};
 
 use super::{CreateMacro, MacroDefinition, value_of};
@@ -73,24 +75,34 @@ impl PythonFunction {
         format!("{}{number}", Self::MARKER)
     }
 
-    fn set(&mut self, clause: &str, value: String) -> Result<(), String> {
-        let no_count = |_| format!("{clause} takes a whole number from 1");
+    fn set(&mut self, clause: &str, value: String) -> Result<()> {
+        let no_count = |_| Error::invalid(format!("{clause} takes a whole number from 1"), "");
         match (clause, value.to_lowercase().as_str()) {
             ("LANGUAGE", "python" | "plpython3u") | ("PARAMETER STYLE", "scalar") => {}
-            ("LANGUAGE", _) => return Err(format!("LANGUAGE {value} is not supported; for SQL, use CREATE MACRO")),
+            ("LANGUAGE", _) => {
+                return Err(Error::not_supported(
+                    format!("LANGUAGE {value} is not supported; for SQL, use CREATE MACRO"),
+                    "",
+                ));
+            }
             ("PARAMETER STYLE", style @ ("arrow" | "pandas")) => self.style = Some(style.into()),
-            ("PARAMETER STYLE", _) => return Err("PARAMETER STYLE is SCALAR, ARROW or PANDAS".into()),
+            ("PARAMETER STYLE", _) => return Err(Error::invalid("PARAMETER STYLE is SCALAR, ARROW or PANDAS", "")),
             ("PACKAGES", lock) if lock.ends_with(".lock") => self.needs.packages = Some(value),
-            ("PACKAGES", _) => return Err("PACKAGES takes the lock file that `shoal packages NAME…` prints".into()),
+            ("PACKAGES", _) => {
+                return Err(Error::invalid("PACKAGES takes the lock file that `shoal packages NAME…` prints", ""));
+            }
             ("HANDLER", _) => self.handler = Some(value),
             ("INTERPRETER", _) => self.interpreter = Some(value),
             ("BATCH_SIZE", _) => self.batch_size = Some(value.parse().map_err(no_count)?),
             ("CONCURRENCY", _) => self.needs.concurrency = Some(value.parse().map_err(no_count)?),
-            ("MEMORY", _) => self.needs.memory_bytes = value.parse().map_err(|_| "MEMORY takes a number of bytes")?,
-            ("GPUS", _) => self.needs.milli_gpus = ProgramNeeds::parse_gpus(&value).map_err(|it| it.to_string())?,
+            ("MEMORY", _) => {
+                self.needs.memory_bytes =
+                    value.parse().map_err(|_| Error::invalid("MEMORY takes a number of bytes", ""))?
+            }
+            ("GPUS", _) => self.needs.milli_gpus = ProgramNeeds::parse_gpus(&value)?,
             ("LABELS", _) => {
                 let labels = value.split(',').map(|label| ProgramNeeds::parse_label(label.trim()));
-                self.needs.labels = labels.collect::<Result<_>>().map_err(|it| it.to_string())?;
+                self.needs.labels = labels.collect::<Result<_>>()?;
             }
             _ => self.source = value,
         }
@@ -152,7 +164,7 @@ pub(super) fn is_declared<'a>(tokens: impl Iterator<Item = &'a Token>) -> bool {
 }
 
 /// Parses all that follows the name and its opening parenthesis.
-pub(super) fn parse(parser: &mut Parser) -> Result<(MacroParameters, Query, PythonFunction), ParserError> {
+pub(super) fn parse(parser: &mut Parser) -> Result<(MacroParameters, Query, PythonFunction), DataFusionError> {
     let parameter = |parser: &mut Parser| {
         let (name, data_type) = (parser.parse_identifier()?.value, parser.parse_data_type()?);
         let has_default = take_words(parser, "DEFAULT") || parser.consume_token(&Token::Assignment);
@@ -161,10 +173,10 @@ pub(super) fn parse(parser: &mut Parser) -> Result<(MacroParameters, Query, Pyth
     let typed = parser.parse_comma_separated0(parameter, Token::RParen)?;
     parser.expect_token(&Token::RParen)?;
     if !take_words(parser, "RETURNS") {
-        return parser.expected("RETURNS", parser.peek_token());
+        return Ok(parser.expected("RETURNS", parser.peek_token())?);
     }
     if take_words(parser, "TABLE") || take_words(parser, "SETOF") {
-        return Err(ParserError::ParserError("a function gives one value; return a list, and unnest it".into()));
+        return Err(ParserError::ParserError("a function gives one value; return a list, and unnest it".into()).into());
     }
     let returns = parser.parse_data_type()?;
     let mut function = clauses(parser)?;
@@ -182,7 +194,7 @@ pub(super) fn parse(parser: &mut Parser) -> Result<(MacroParameters, Query, Pyth
     Ok((parameters, tree::query_of(tree::select(vec![tree::named(body, "__value")], None)), function))
 }
 
-fn clauses(parser: &mut Parser) -> Result<PythonFunction, ParserError> {
+fn clauses(parser: &mut Parser) -> Result<PythonFunction, DataFusionError> {
     let (mut function, mut seen) = (PythonFunction::default(), BTreeSet::new());
     while !matches!(parser.peek_token_ref().token, Token::EOF | Token::SemiColon) {
         let mut take = |clauses: &[&'static str]| clauses.iter().copied().find(|words| take_words(parser, words));
@@ -193,19 +205,19 @@ fn clauses(parser: &mut Parser) -> Result<PythonFunction, ParserError> {
             "the volatility"
         } else if let Some(words) = take(&["VOLATILE", "NOT DETERMINISTIC"]) {
             let why = "equal calls in a row share their value, and a task may run twice";
-            return Err(ParserError::ParserError(format!("{words} is not supported: {why}")));
+            return Err(external(Error::not_supported(format!("{words} is not supported: {why}"), "")));
         } else if let Some(clause) = take(&SETTINGS) {
-            function.set(clause, value(parser, clause)?).map_err(ParserError::ParserError)?;
+            function.set(clause, value(parser, clause)?).map_err(external)?;
             clause
         } else {
-            return parser.expected(&format!("{} or STRICT", SETTINGS.join(", ")), parser.peek_token());
+            return Ok(parser.expected(&format!("{} or STRICT", SETTINGS.join(", ")), parser.peek_token())?);
         };
         if !seen.insert(clause) {
-            return Err(ParserError::ParserError(format!("{clause} is given twice")));
+            return Err(ParserError::ParserError(format!("{clause} is given twice")).into());
         }
     }
     match ["LANGUAGE", "AS"].into_iter().find(|clause| !seen.contains(clause)) {
-        Some(missing) => parser.expected(missing, parser.peek_token()),
+        Some(missing) => Ok(parser.expected(missing, parser.peek_token())?),
         None => Ok(function),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use datafusion::common::DataFusionError;
 use datafusion::sql::sqlparser::ast::{Expr, ObjectName, Query};
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
@@ -145,15 +146,15 @@ pub fn parse_macro_statement(sql: &str, parameters: &Parameters) -> Result<Optio
         let is_python = python::is_declared(tokens.iter().map(|it| &it.token));
         let parser = &mut parser.with_tokens_with_locations(tokens);
         let statement = if take_words(parser, "DROP") {
-            drop(parser, search_path)
+            drop(parser, search_path)?
         } else {
-            create(parser, search_path, is_python)
-        }?;
+            create(parser, search_path, is_python)?
+        };
         while parser.consume_token(&Token::SemiColon) {}
         parser.expect_token(&Token::EOF)?;
         Ok(statement)
     };
-    let malformed = |(error, _)| Error::invalid(shoal_arrow::error::planning_error(error).to_string(), usage);
+    let malformed = |(error, _)| shoal_arrow::error::planning_error(error).with_hint(usage);
     limits::with_stack_for(sql, || parse_with_shorthand(sql, parse).map_err(malformed)?.map(Some))
 }
 
@@ -171,7 +172,11 @@ fn drop(parser: &mut Parser, search_path: &[String]) -> Result<Result<MacroState
     Ok(names.collect::<Result<_>>().map(|names| MacroStatement::Drop { names, if_exists, says_function }))
 }
 
-fn create(parser: &mut Parser, search_path: &[String], is_python: bool) -> Result<Result<MacroStatement>, ParserError> {
+fn create(
+    parser: &mut Parser,
+    search_path: &[String],
+    is_python: bool,
+) -> Result<Result<MacroStatement>, DataFusionError> {
     parser.advance_token();
     let replaces = take_words(parser, "OR REPLACE");
     let is_temporary = take_words(parser, "TEMP") || take_words(parser, "TEMPORARY");

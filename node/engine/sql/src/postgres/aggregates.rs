@@ -63,7 +63,7 @@ pub(super) fn check_counted_rows(select: &Select) -> Result<()> {
         && outputs.any(|output| any_own_expression(output, counts_rows))
     {
         let hint = "count the column by which that table is joined, as in count(orders.customer_id)";
-        return Err(Error::invalid("count(table.*) over an outer join is not supported", hint));
+        return Err(Error::not_supported("count(table.*) over an outer join is not supported", hint));
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_arrow::function_names::JSON_DOCUMENT;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::functions::expanded;
 use super::{ColumnType, PgType, TypedRewrite, array_elements};
@@ -188,7 +188,10 @@ fn length_of(data_type: &DataType) -> Option<u64> {
 /// Makes a list of a literal such as `'{a,b}'`.
 pub(super) fn read_array(expr: &mut Expr) -> Result<()> {
     let (Expr::Value(_), Some(written)) = (tree::without_parentheses(expr), constant_text(expr)) else { return Ok(()) };
-    let malformed = || Error::invalid(format!("'{written}' is no array of one dimension"), "write '{a,b}' or ARRAY[…]");
+    let malformed = || {
+        Error::invalid(format!("'{written}' is no array of one dimension"), "write '{a,b}' or ARRAY[…]")
+            .with_code(ErrorCode::InvalidText)
+    };
     let elem = array_elements(written).ok_or_else(malformed)?.iter().map(|it| text(it.as_deref())).collect();
     *expr = Expr::Array(Array { elem, named: true });
     Ok(())

@@ -255,7 +255,7 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
         }
         ("regexp_matches", _) => {
             let hint = "regexp_match gives the groups of the first match, and regexp_extract_all every match";
-            return Err(Error::invalid("regexp_matches is not supported", hint));
+            return Err(Error::not_supported("regexp_matches is not supported", hint));
         }
         _ => {}
     }

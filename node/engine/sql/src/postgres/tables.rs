@@ -65,7 +65,9 @@ impl TableResolver<'_> {
         }
         let find = |key: &str| {
             let hint = "see what the catalogue has with: SELECT relname FROM pg_class WHERE oid < 16384";
-            SystemRelation::find(key).ok_or_else(|| Error::not_found(ErrorCode::UndefinedTable.message(&[&name]), hint))
+            SystemRelation::find(key).ok_or_else(|| {
+                Error::not_found(format!("there is no table {name}"), hint).with_code(ErrorCode::UndefinedTable)
+            })
         };
         let system = match &normalized_path(name)[..] {
             [bare] if self.named.contains(bare) => None,

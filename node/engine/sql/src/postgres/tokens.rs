@@ -125,5 +125,5 @@ pub fn refuse_missing_statement(sql: &str) -> Result<()> {
         ["CREATE" | "DROP" | "ALTER", "SEQUENCE"] => ("a sequence", "number rows with row_number(), or use uuid()"),
         _ => return Ok(()),
     };
-    Err(Error::invalid(format!("{what} is not supported"), hint))
+    Err(Error::not_supported(format!("{what} is not supported"), hint))
 }

@@ -175,7 +175,8 @@ impl PortabilityCheck<'_> {
             else {
                 let names: Vec<_> = self.columns.fields().iter().map(|field| field.name().as_str()).collect();
                 let hint = format!("the table's columns are: {}", names.join(", "));
-                return Err(Error::invalid(ErrorCode::UndefinedColumn.message(&[&name.value]), hint));
+                return Err(Error::invalid(format!("there is no column {}", name.value), hint)
+                    .with_code(ErrorCode::UndefinedColumn));
             };
             (*name, kind) = (tree::quoted(field.name()), ValueKind::of(field.data_type()));
             fields = match field.data_type() {

@@ -2,7 +2,7 @@
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::{Cursor, ScriptStatement};
 use crate::words::{blank, is_word, leading_words};
@@ -52,7 +52,8 @@ pub(super) fn export(statement: &ScriptStatement) -> Result<Option<Export>> {
         _ => return Ok(None),
     };
     let tokens = Tokenizer::new(&GenericDialect {}, sql).tokenize_with_location();
-    let mut tokens: Vec<TokenWithSpan> = tokens.map_err(|error| wrong(error.to_string()))?;
+    let mut tokens: Vec<TokenWithSpan> =
+        tokens.map_err(|error| wrong(error.to_string()).with_code(ErrorCode::Syntax))?;
     tokens.retain(|token| !matches!(token.token, Token::Whitespace(_) | Token::EOF));
     // The last TO before a string belongs to COPY; earlier ones belong to the query.
     let to = tokens.windows(2).rposition(|pair| is_word(&pair[0].token, "TO") && text_of(&pair[1].token).is_some());

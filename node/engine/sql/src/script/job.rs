@@ -34,10 +34,8 @@ impl ScriptJob {
         }
         let session = Session::decode(&session.unwrap_or_default())?;
         if session.transaction.is_some() {
-            return Err(Error::invalid(
-                ErrorCode::ActiveTransaction.message(&[&"a script"]),
-                "write BEGIN and COMMIT into it",
-            ));
+            return Err(Error::invalid("a script cannot run inside a transaction", "write BEGIN and COMMIT into it")
+                .with_code(ErrorCode::ActiveTransaction));
         }
         let parts: Vec<_> = split(&sql).into_iter().map(|(text, place)| (text.to_owned(), place)).collect();
         if !(1..=STATEMENTS_MAX).contains(&parts.len()) {

@@ -129,7 +129,7 @@ fn temporary_name(parser: &mut Parser) -> Result<String> {
 }
 
 fn malformed(error: ParserError) -> Error {
-    Error::invalid(error.to_string().replace("sql parser error: ", ""), USAGE)
+    shoal_arrow::error::planning_error(error.into()).with_hint(USAGE)
 }
 
 fn with_names(query: String, columns: &[Ident]) -> String {

@@ -105,7 +105,7 @@ pub(super) fn modes(parser: &mut Parser) -> Result<TransactionModes> {
     if is_serializable && modes.is_read_only != Some(true) {
         let hint =
             "say REPEATABLE READ: it reads one snapshot, and its COMMIT fails if its rows were changed meanwhile";
-        return Err(Error::invalid("SERIALIZABLE is not supported for a transaction that may write", hint));
+        return Err(Error::not_supported("SERIALIZABLE is not supported for a transaction that may write", hint));
     }
     Ok(modes)
 }
@@ -118,7 +118,7 @@ fn savepoint(parser: &mut Parser) -> Result<String> {
 }
 
 fn malformed(error: ParserError) -> Error {
-    Error::invalid(error.to_string().replace("sql parser error: ", ""), USAGE)
+    shoal_arrow::error::planning_error(error.into()).with_hint(USAGE)
 }
 
 #[cfg(test)]

@@ -13,10 +13,9 @@ use arrow::array::timezone::Tz;
 use arrow::compute::kernels::cast_utils::string_to_datetime;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{DataType, Expr, Select, TableFactor, TimezoneInfo, Value, VisitorMut};
-use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_arrow::function_names::AT_TIME_ZONE;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::{SessionSettings, SqlDialect};
 use crate::desugar::{name_outputs, series};
@@ -38,14 +37,16 @@ impl SessionSettings {
     }
 
     /// Gives the zone's offset to each time after `TIMESTAMP AS OF`.
-    pub(crate) fn complete_version_times(&self, tokens: &mut [TokenWithSpan]) -> Result<(), ParserError> {
+    pub(crate) fn complete_version_times(&self, tokens: &mut [TokenWithSpan]) -> Result<()> {
         let Some(zone) = self.time_zone.as_ref().and_then(|zone| zone.parse::<Tz>().ok()) else { return Ok(()) };
         for at in 2..tokens.len() {
             if is_word(&tokens[at - 2].token, AS_OF_ARGUMENT)
                 && let Token::SingleQuotedString(text) = &mut tokens[at].token
             {
                 let unclear = format!("'{text}' is no clear time in {zone}: write it as '2026-01-31 08:30:00+01:00'");
-                *text = string_to_datetime(&zone, text).map_err(|_| ParserError::ParserError(unclear))?.to_rfc3339();
+                *text = string_to_datetime(&zone, text)
+                    .map_err(|_| Error::invalid(unclear, "").with_code(ErrorCode::InvalidTime))?
+                    .to_rfc3339();
             }
         }
         Ok(())

@@ -1,6 +1,7 @@
 //! Parses and runs `SET`, `RESET`, `USE` and `DISCARD`.
 
-use datafusion::sql::sqlparser::parser::{Parser, ParserError};
+use datafusion::common::DataFusionError;
+use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 use shoal_types::{Error, ErrorCode, Result};
 
@@ -98,7 +99,8 @@ impl Session {
             SettingStatement::Use(schema) => self.change_lasting(|it| it.set("search_path", &quoted_name(schema))),
             SettingStatement::ResetAll => self.change_lasting(SessionSettings::reset_all),
             SettingStatement::DiscardAll if self.transaction.is_some() => {
-                Err(Error::invalid(ErrorCode::ActiveTransaction.message(&[&"DISCARD ALL"]), "run it after COMMIT"))
+                Err(Error::invalid("DISCARD ALL cannot run inside a transaction", "run it after COMMIT")
+                    .with_code(ErrorCode::ActiveTransaction))
             }
             SettingStatement::DiscardAll => {
                 self.temporary.clear();
@@ -167,7 +169,10 @@ impl SettingChange {
 /// Parses what follows SET.
 fn assignment(parser: &mut Parser, dialect: SqlDialect) -> Result<SettingChange> {
     if take_words(parser, "GLOBAL") {
-        return Err(Error::invalid("SET GLOBAL is not supported", "leave out GLOBAL: a setting lasts for its session"));
+        return Err(Error::not_supported(
+            "SET GLOBAL is not supported",
+            "leave out GLOBAL: a setting lasts for its session",
+        ));
     }
     let is_local = take_words(parser, "LOCAL");
     let name = setting_name(parser)?;
@@ -237,8 +242,8 @@ pub(super) fn expect_end(parser: &mut Parser) -> Result<()> {
     parser.expect_token(&Token::EOF).map(drop).map_err(malformed)
 }
 
-pub(super) fn malformed(error: ParserError) -> Error {
-    Error::invalid(error.to_string().replace("sql parser error: ", ""), USAGE)
+pub(super) fn malformed(error: impl Into<DataFusionError>) -> Error {
+    shoal_arrow::error::planning_error(error.into()).with_hint(USAGE)
 }
 
 fn flag(is_on: bool) -> &'static str {

@@ -184,8 +184,6 @@ fn is_users_own(name: &str) -> bool {
 }
 
 fn unknown(name: &str) -> Error {
-    Error::invalid(
-        ErrorCode::UndefinedSetting.message(&[&name]),
-        "SHOW ALL lists the settings; SET VARIABLE keeps a value",
-    )
+    Error::invalid(format!("there is no setting {name}"), "SHOW ALL lists the settings; SET VARIABLE keeps a value")
+        .with_code(ErrorCode::UndefinedSetting)
 }

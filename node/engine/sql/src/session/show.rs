@@ -3,7 +3,7 @@
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{self, Query, Select};
 use datafusion::sql::sqlparser::parser::Parser;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::Setting;
 use super::setting_statement::{expect_end, malformed, parser_of, setting_name};
@@ -29,6 +29,7 @@ pub(crate) fn show_query(sql: &str, parameters: &Parameters) -> Result<Statement
         let value = settings.get(&name).map_err(|_| {
             let hint = "there are SHOW TABLES, DESCRIBE and SUMMARIZE, SHOW FUNCTIONS, and SHOW ALL for the settings";
             Error::invalid(format!("SHOW {} is not there", name.to_uppercase()), hint)
+                .with_code(ErrorCode::UndefinedSetting)
         })?;
         tree::select(
             vec![tree::named(tree::text(value), Setting::find(&name).map_or(name.as_str(), |it| it.name))],

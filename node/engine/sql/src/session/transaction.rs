@@ -114,7 +114,8 @@ impl OpenTransaction {
     fn savepoint_at(&self, name: &str) -> Result<usize> {
         let found = self.savepoints.iter().rposition(|(known, _)| known == name);
         found.ok_or_else(|| {
-            Error::invalid(ErrorCode::UndefinedSavepoint.message(&[&name]), "make one with: SAVEPOINT name")
+            Error::invalid(format!("there is no savepoint {name}"), "make one with: SAVEPOINT name")
+                .with_code(ErrorCode::UndefinedSavepoint)
         })
     }
 }

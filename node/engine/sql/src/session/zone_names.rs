@@ -25,7 +25,9 @@ pub(super) fn parse_zone(text: &str, dialect: SqlDialect) -> Result<Option<Strin
     };
     let Some(east) = minutes_east.filter(|east| east.abs() < 16.0 * 60.0) else {
         let hint = "name a region, as in 'Europe/Berlin', or the hours east of UTC, as in -8";
-        return Err(Error::invalid(ErrorCode::UndefinedTimeZone.message(&[&text]), hint));
+        return Err(
+            Error::invalid(format!("there is no time zone '{text}'"), hint).with_code(ErrorCode::UndefinedTimeZone)
+        );
     };
     let (sign, whole) = (if east < 0.0 { '-' } else { '+' }, east.abs().round() as u32);
     Ok((whole > 0).then(|| format!("{sign}{:02}:{:02}", whole / 60, whole % 60)))

@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::parser::IsOptional;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::definitions::property_key;
-use super::parser::{ParseResult, StatementParser, refuse, values_of};
+use super::parser::{ParseResult, StatementParser, refuse, refuse_unsupported, values_of};
 use super::{DeclaredCheck, DeclaredColumns, TableAction};
 use crate::limits::checked;
 use crate::table_name::{TableName, is_bare, normalized_path};
@@ -56,11 +56,17 @@ impl StatementParser {
             return self.alter_source();
         }
         if self.take("SINK") {
-            return refuse("ALTER SINK is not supported", "drop it and create it again, which delivers all rows anew");
+            return refuse_unsupported(
+                "ALTER SINK is not supported",
+                "drop it and create it again, which delivers all rows anew",
+            );
         }
         let needs_view = self.take("VIEW");
         if !needs_view && !self.take("TABLE") {
-            return refuse(format!("ALTER {} is not supported", self.inner.peek_token()), "use CREATE OR REPLACE");
+            return refuse_unsupported(
+                format!("ALTER {} is not supported", self.inner.peek_token()),
+                "use CREATE OR REPLACE",
+            );
         }
         let if_exists = self.take("IF EXISTS");
         if self.inner.peek_nth_token_ref(1).token != Token::Period {
@@ -113,7 +119,10 @@ impl StatementParser {
         } else if self.take("ADD") {
             return self.added_columns(alter);
         } else if self.take("DROP PARTITION") || self.take("DROP IF EXISTS PARTITION") {
-            return refuse("DROP PARTITION is not supported", "say DELETE FROM … WHERE, which rewrites no file for it");
+            return refuse_unsupported(
+                "DROP PARTITION is not supported",
+                "say DELETE FROM … WHERE, which rewrites no file for it",
+            );
         } else if self.take("DROP CONSTRAINT") {
             let (if_exists, name) = (self.take("IF EXISTS"), self.inner.parse_identifier()?.value);
             self.dependents();
@@ -131,7 +140,7 @@ impl StatementParser {
             self.take("COLUMN");
             self.column_change(alter)?
         } else {
-            return refuse(format!("ALTER TABLE … {} is not supported", self.inner.peek_token()), CHANGES);
+            return refuse_unsupported(format!("ALTER TABLE … {} is not supported", self.inner.peek_token()), CHANGES);
         };
         alter.changes.push(change);
         Ok(())

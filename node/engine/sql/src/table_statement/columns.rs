@@ -4,7 +4,7 @@ use datafusion::sql::sqlparser::ast::{Array, DataType, Expr, Ident, Query, Selec
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::declared_rules::{CONSTRAINTS, DeclaredCheck, DeclaredRules};
-use super::parser::{ParseResult, StatementParser, refuse};
+use super::parser::{ParseResult, StatementParser, refuse, refuse_unsupported};
 use super::tree::{call, cast, named, select, text};
 use crate::words::is_word;
 
@@ -91,7 +91,7 @@ impl StatementParser {
         }
         let name = self.inner.parse_identifier()?;
         if self.inner.peek_token() == Token::LParen {
-            return refuse(format!("{name} (…) is not supported"), CONSTRAINTS);
+            return refuse_unsupported(format!("{name} (…) is not supported"), CONSTRAINTS);
         }
         let at = columns.names.len();
         self.column_type(&mut columns, name.clone())?;
@@ -105,7 +105,7 @@ impl StatementParser {
             }
         }
         if let Token::Word(option) = self.inner.peek_token().token {
-            return refuse(format!("{option} is not supported, on the column {name}"), CONSTRAINTS);
+            return refuse_unsupported(format!("{option} is not supported, on the column {name}"), CONSTRAINTS);
         }
         Ok(columns)
     }

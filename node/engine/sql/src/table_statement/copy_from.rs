@@ -12,7 +12,7 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::tokenizer::Token;
 use shoal_types::Format;
 
-use super::parser::{ParseResult, StatementParser, refuse, values_of};
+use super::parser::{ParseResult, StatementParser, refuse, refuse_unsupported, values_of};
 use super::tree::{all_of, alone, argument, number, select, table, text};
 use super::{Insert, InsertColumns};
 use crate::script::copy_options;
@@ -39,7 +39,7 @@ impl StatementParser {
     /// What follows `COPY table (listed) FROM`.
     pub(super) fn copy_from(&mut self, listed: Vec<Ident>) -> ParseResult<Insert> {
         if let Some(word) = ["STDIN", "PROGRAM"].into_iter().find(|word| self.take(word)) {
-            return refuse(
+            return refuse_unsupported(
                 format!("COPY … FROM {word} is not supported here"),
                 "name a file, or pipe the rows to shoal append",
             );
@@ -144,7 +144,7 @@ fn reader_option(name: &str, values: &[String]) -> ParseResult<FunctionArg> {
         _ if FLAGS.contains(&name) => match values.concat().to_ascii_lowercase().as_str() {
             "" | "true" | "on" | "1" => flag(name, true),
             "false" | "off" | "0" => flag(name, false),
-            other => return refuse(format!("{name} {other} is not supported"), "write true or false"),
+            other => return refuse_unsupported(format!("{name} {other} is not supported"), "write true or false"),
         },
         [count] if name == "SKIP" && count.parse::<u64>().is_ok() => option(name, number(count)),
         [value] => option(name, text(Some(value))),

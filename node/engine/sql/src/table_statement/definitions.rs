@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::parser::IsOptional;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::parser::{ParseResult, StatementParser, refuse, values_of};
+use super::parser::{ParseResult, StatementParser, refuse, refuse_unsupported, values_of};
 use super::tree::{alias, all_of, alone, argument, derived_table, select, table, text};
 use super::{CreateTable, CreateView, IfExists, TableAction};
 use crate::limits::checked;
@@ -30,7 +30,7 @@ impl StatementParser {
         }
         let Some(kind) = ["TABLE", "VIEW", "EXTERNAL TABLE", "SCHEMA"].into_iter().find(|kind| self.take(kind)) else {
             let what = format!("CREATE {} is not supported", self.inner.peek_token().to_string().to_uppercase());
-            return refuse(
+            return refuse_unsupported(
                 what,
                 "there are CREATE TABLE, VIEW, EXTERNAL TABLE, SCHEMA, SOURCE, MATERIALIZED VIEW and SINK",
             );

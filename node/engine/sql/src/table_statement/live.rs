@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_types::{LiveKind, WatermarkRule};
 
 pub use self::source_columns::{AlterSource, SourceChangeKind, SourceColumnChange};
-use super::parser::{ParseResult, StatementParser, refuse};
+use super::parser::{ParseResult, StatementParser, refuse, refuse_unsupported};
 use super::{DeclaredColumns, IfExists};
 use crate::duration::interval_text;
 use crate::limits::checked;
@@ -72,10 +72,13 @@ impl StatementParser {
         };
         if self.take("FORMAT") || self.take("ENVELOPE") {
             let hint = "say format = 'json', 'avro' or 'debezium' within WITH (…); a PRIMARY KEY makes upserts";
-            return refuse("FORMAT, ENCODE and ENVELOPE are not supported", hint);
+            return refuse_unsupported("FORMAT, ENCODE and ENVELOPE are not supported", hint);
         }
         if self.take("INCLUDE") {
-            return refuse("INCLUDE is not supported", "declare a column such as: k VARCHAR METADATA FROM 'key'");
+            return refuse_unsupported(
+                "INCLUDE is not supported",
+                "declare a column such as: k VARCHAR METADATA FROM 'key'",
+            );
         }
         Ok(CreateLive { if_exists, options, body })
     }

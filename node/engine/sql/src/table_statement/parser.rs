@@ -59,6 +59,10 @@ pub(super) fn refuse<T>(what: impl Into<String>, hint: &str) -> ParseResult<T> {
     Err(ParseFault::Refused(Error::invalid(what, hint)))
 }
 
+pub(super) fn refuse_unsupported<T>(what: impl Into<String>, hint: &str) -> ParseResult<T> {
+    Err(ParseFault::Refused(Error::not_supported(what, hint)))
+}
+
 /// Parses a statement about a table; returns `None` for a query or any other statement.
 pub fn parse_table_statement(sql: &str, parameters: &Parameters) -> Result<Option<TableStatement>> {
     let is_candidate = |word: &str| VERBS.contains(&word) || ["WITH", "DESCRIBE", "DESC", "SHOW"].contains(&word);
@@ -191,7 +195,7 @@ impl StatementParser {
             );
         }
         if self.take("RETURNING") {
-            return refuse(
+            return refuse_unsupported(
                 "RETURNING is not supported",
                 "a Postgres connection has it; here the statement answers with the numbers of its rows",
             );
@@ -258,7 +262,7 @@ impl StatementParser {
         }
         let kinds = [("TABLE", DropKind::Table), ("VIEW", DropKind::View), ("SCHEMA", DropKind::Schema)];
         let Some((_, kind)) = kinds.into_iter().find(|(word, _)| self.take(word)) else {
-            return refuse(
+            return refuse_unsupported(
                 format!("DROP {} is not supported", self.inner.peek_token()),
                 "a TABLE, VIEW, SCHEMA, SOURCE, MATERIALIZED VIEW or SINK can be",
             );
@@ -338,7 +342,7 @@ impl StatementParser {
             self.take("TABLE");
         }
         if self.take("IF EXISTS") {
-            return refuse("IF EXISTS is not supported in this statement", "leave it out");
+            return refuse_unsupported("IF EXISTS is not supported in this statement", "leave it out");
         }
         self.next_name()
     }

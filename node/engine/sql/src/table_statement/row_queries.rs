@@ -295,10 +295,8 @@ impl RowChange {
                 for (name, value) in values {
                     let Some(index) = columns.iter().position(|column| column.to_lowercase() == name.to_lowercase())
                     else {
-                        return Err(Error::invalid(
-                            ErrorCode::MissingColumn.message(&[&self.target.value, &name]),
-                            hint(),
-                        ));
+                        return Err(Error::invalid(format!("{} has no column {name}", self.target.value), hint())
+                            .with_code(ErrorCode::MissingColumn));
                     };
                     if assigned.iter().any(|(earlier, _)| *earlier == index) {
                         return Err(Error::invalid(format!("{name} gets two values"), "leave one out"));

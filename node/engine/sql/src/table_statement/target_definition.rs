@@ -3,7 +3,7 @@
 use arrow::datatypes::{DataType, Schema};
 use datafusion::sql::sqlparser::ast::{Expr, Ident, SetExpr};
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, Result};
+use shoal_types::Result;
 
 use super::new_values::{default_mark, prepare_values};
 use super::row_change::{ClauseEffect, ClauseRows, NewValues};
@@ -119,7 +119,8 @@ impl TargetColumn {
         };
         let default =
             RuleExpression::stored(text, RuleUse::Default(&DataType::Null), &Schema::empty()).map_err(|error| {
-                Error::invalid(format!("the default of {} cannot be evaluated: {error}", self.name), "give it a value")
+                let what = format!("the default of {} cannot be evaluated: {error}", self.name);
+                error.reworded(what).with_hint("give it a value")
             })?;
         values.iter_mut().filter(|value| ***value == mark).for_each(|value| (**value).clone_from(&default.0));
         prepare_values(values);

@@ -4,7 +4,7 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{BinaryExpr, Distinct, Expr, Join, JoinType, LogicalPlan, Operator, Window};
 use shoal_optimizer::{TimeWindow, without_alias};
-use shoal_types::{Error, LiveDefinition, Result};
+use shoal_types::{Error, ErrorCode, LiveDefinition, Result};
 
 use super::key_columns;
 use crate::live::columns::place_of;
@@ -29,7 +29,7 @@ pub(crate) fn choose_key(
     let place = |name: &str| {
         names.iter().position(|it| it.eq_ignore_ascii_case(name.trim().trim_matches('"'))).ok_or_else(|| {
             let what = format!("the view has no column '{}' for its primary_key", name.trim());
-            Error::invalid(what, format!("its columns are: {}", names.join(", ")))
+            Error::invalid(what, format!("its columns are: {}", names.join(", "))).with_code(ErrorCode::MissingColumn)
         })
     };
     let key = match (named, view.is_append_only()) {

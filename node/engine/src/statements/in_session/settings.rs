@@ -15,7 +15,8 @@ pub(super) async fn run(catalog: &Catalog<'_>, source: &QuerySource, task_memory
     if let SettingStatement::Use(schema) = &statement
         && !catalog.has_schema(schema).await?
     {
-        return Err(Error::not_found(ErrorCode::UndefinedSchema.message(&[&schema]), "make it with CREATE SCHEMA"));
+        return Err(Error::not_found(format!("there is no schema {schema}"), "make it with CREATE SCHEMA")
+            .with_code(ErrorCode::UndefinedSchema));
     }
     let SettingStatement::SetVariable(name) = &statement else { return change(catalog, &statement) };
     let value = evaluate(catalog, source, task_memory_bytes).await?;
@@ -48,7 +49,8 @@ pub(super) fn check_read_only(catalog: &Catalog<'_>, source: &QuerySource) -> Re
     let only_reads = catalog.with_session(|session| session.transaction.is_none() && session.settings.is_read_only());
     if only_reads == Some(true) && may_write(source) {
         let hint = "SET default_transaction_read_only = off, or BEGIN READ WRITE";
-        return Err(Error::invalid(ErrorCode::ReadOnlyTransaction.message(&[&"nothing can be"]), hint));
+        return Err(Error::invalid("nothing can be changed in a read-only transaction", hint)
+            .with_code(ErrorCode::ReadOnlyTransaction));
     }
     Ok(())
 }

@@ -479,5 +479,5 @@ impl<'a> Committer<'a> {
 
 fn conflict(folder: &str, what: &str) -> Error {
     let found = format!("conflict with a concurrent write that {what}; this transaction changed nothing");
-    Error::Conflict { name: folder.to_owned(), found }
+    Error::conflict(folder, found)
 }

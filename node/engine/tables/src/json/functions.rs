@@ -8,7 +8,9 @@ use arrow::datatypes::{DataType, Field};
 use arrow::json::writer::{EncoderOptions, make_encoder};
 use datafusion::common::{Result as DfResult, ScalarValue, exec_datafusion_err, exec_err, plan_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
+use shoal_arrow::error::external;
 use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
+use shoal_types::{Error, ErrorCode};
 
 use super::text::JsonType;
 use super::{JsonParser, JsonReadError};
@@ -209,7 +211,11 @@ pub(super) fn no_json(text: &str, read_error: &JsonReadError) -> datafusion::err
         JsonReadError::Syntax { what, .. } => what.as_str(),
         JsonReadError::Misfit { .. } => "it does not fit",
     };
-    exec_datafusion_err!("'{shown}' is no JSON: {what}; json_valid(…) tells which values are")
+    invalid_text(format!("'{shown}' is no JSON: {what}; json_valid(…) tells which values are"))
+}
+
+fn invalid_text(what: String) -> datafusion::common::DataFusionError {
+    external(Error::invalid(what, "").with_code(ErrorCode::InvalidText))
 }
 
 /// One step of a path.
@@ -229,7 +235,7 @@ fn steps(path: &str) -> DfResult<Vec<PathStep>> {
     let Some(mut rest) = path.strip_prefix('$') else {
         return Ok(vec![path.parse().map_or_else(|_| PathStep::Member(path.to_owned()), PathStep::Item)]);
     };
-    let wrong = || exec_datafusion_err!("'{path}' is no path within JSON; for example '$.items[0].name'");
+    let wrong = || invalid_text(format!("'{path}' is no path within JSON; for example '$.items[0].name'"));
     let mut steps = Vec::new();
     while !rest.is_empty() {
         let (step, behind) = if let Some(index) = rest.strip_prefix('[') {

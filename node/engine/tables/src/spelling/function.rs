@@ -9,7 +9,7 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, Sca
 use shoal_arrow::error::external;
 use shoal_formats::spelling::date::{WrittenDate, days};
 use shoal_formats::spelling::{Spelling, is_placeholder, number};
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode};
 
 use crate::csv::{shorten_value, type_name};
 
@@ -143,7 +143,8 @@ impl SpelledTexts<'_> {
         let (text, wanted, spelling) = (shorten_value(text), type_name(data_type), self.spelling.name());
         if self.may_be_missing {
             let what = format!("'{text}' in column '{column}' is no {wanted} like the others");
-            return Error::invalid(what, format!("to have NULL for it: try_cast(\"{column}\" AS {wanted})"));
+            return Error::invalid(what, format!("to have NULL for it: try_cast(\"{column}\" AS {wanted})"))
+                .with_code(ErrorCode::InvalidText);
         }
         let hint = match (text.contains(|sign: char| sign.is_ascii_digit()), data_type) {
             (false, _) => {
@@ -155,5 +156,6 @@ impl SpelledTexts<'_> {
             }
         };
         Error::invalid(format!("'{text}' in column '{column}' is no {wanted} like the others ({spelling})"), hint)
+            .with_code(ErrorCode::InvalidText)
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use globset::GlobBuilder;
 use shoal_arrow::table_kind::TableKind;
-use shoal_types::{Error, Format, Result};
+use shoal_types::{Error, ErrorCode, Format, Result};
 use tokio::runtime::Handle;
 use zip::result::ZipError;
 use zip::{CompressionMethod, ZipArchive};
@@ -147,7 +147,8 @@ fn select<'a>(
             false => Error::not_found(
                 format!("there is nothing named '{wanted}' in {}", archive.name),
                 format!("among its files are {}", names.join(", ")),
-            ),
+            )
+            .with_code(ErrorCode::UndefinedFile),
         });
     }
     selected.sort_by(|one, other| one.name.cmp(&other.name));

@@ -125,7 +125,9 @@ impl Cluster {
         let broker = &self.bootstrap.broker;
         match broker.dialer.check(&url) {
             Ok(()) => Ok(url),
-            Err(error) => Err(broker.error(format_args!("advertises another address, and {error}"), &error.hint())),
+            Err(error) => Err(broker
+                .error(format_args!("advertises another address, and {error}"), &error.hint())
+                .with_code(error.code())),
         }
     }
 

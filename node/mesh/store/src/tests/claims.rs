@@ -297,7 +297,7 @@ fn many_threads_may_put_the_same_and_different_things() {
 fn a_second_user_of_the_directory_is_told_who_has_it() {
     let dir = tempfile::tempdir().unwrap();
     let first = LocalDisk::open(dir.path()).unwrap();
-    let Err(Error::Invalid { what, hint }) = LocalDisk::open(dir.path()) else { panic!("it was let in") };
+    let Err(Error::Invalid { what, hint, .. }) = LocalDisk::open(dir.path()) else { panic!("it was let in") };
     assert!(what.contains(&format!("process {}", std::process::id())), "{what}");
     assert!(what.contains(&dir.path().display().to_string()), "{what}");
     assert!(!hint.is_empty());
@@ -355,7 +355,7 @@ fn damaged_registers_are_an_error_and_stay_as_they_are() {
     for (name, bytes) in [("empty", Vec::new()), ("text", b"not a database".repeat(500)), ("rotten", rotten)] {
         std::fs::write(&file, &bytes).unwrap();
         let result = LocalStore::open(Arc::new(LocalDisk::open(dir.path()).unwrap()), config()).err();
-        let Some(Error::Invalid { what, hint }) = result else { panic!("{name}: {result:?}") };
+        let Some(Error::Invalid { what, hint, .. }) = result else { panic!("{name}: {result:?}") };
         assert!(what.contains("registers.redb") && what.contains("damaged"), "{name}: {what}");
         assert!(!hint.is_empty());
         assert_eq!(std::fs::read(&file).unwrap().len(), bytes.len(), "{name}");

@@ -60,7 +60,9 @@ impl ActorRunner for ActorTypes {
         };
         let panicked = move |cause| match cause {
             Unwind::Mesh(error) => error,
-            Unwind::Panic(text) => Error::invalid(format!("the actor '{name}' panicked, and is unchanged: {text}"), ""),
+            Unwind::Panic(text) => {
+                Error::task_failed(format!("the actor '{name}' panicked, and is unchanged: {text}"), "")
+            }
         };
         // A turn that was given up has no receiver.
         let started = self.threads.start(Box::new(move || drop(done.send(catch_unwind(run).map_err(panicked)))));

@@ -123,7 +123,7 @@ impl HandleStore {
         let store = self.clone();
         let decode = move || {
             store.enter(|| catch_panic(|| decode(&stored, bytes))).map_err(|panic| {
-                Error::invalid(format!("decoding a value of the type {} panicked: {panic}", stored.type_name), "")
+                Error::task_failed(format!("decoding a value of the type {} panicked: {panic}", stored.type_name), "")
             })?
         };
         self.spawner.run_blocking(decode).await.ok_or(Error::Cancelled)?

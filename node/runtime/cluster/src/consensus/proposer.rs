@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::channel::mpsc;
 use futures::{FutureExt, StreamExt};
 use shoal_register::{Action, Decision, Failure, IsBuiltOn, Outcome, Proposal};
-use shoal_types::{Ballot, Error, LayoutId, PeerId, RegisterKey, Request, Response, Result};
+use shoal_types::{Ballot, Error, ErrorCode, LayoutId, PeerId, RegisterKey, Request, Response, Result};
 
 use crate::common::fault_injection::InjectedBug;
 use crate::common::lock;
@@ -116,8 +116,7 @@ impl Consensus {
             // The acceptors answered, and could not write.
             (Err(Error::NoQuorum { .. }), Some(refusal)) => Err(refusal),
             (Err(ref doubt @ Error::Conflict { ref name, .. }), Some(refusal)) if doubt.is_in_doubt() => {
-                let name = name.clone();
-                Err(Error::Conflict { name, found: format!("{}: {refusal}; {}", Error::IN_DOUBT, refusal.hint()) })
+                Err(in_doubt(name.clone(), &format!("{refusal}; {}", refusal.hint())))
             }
             (result, _) => result,
         }
@@ -292,15 +291,14 @@ fn ceiling(layout: LayoutId) -> u64 {
 fn failed(key: &RegisterKey, failure: Failure) -> Error {
     match failure {
         Failure::NoQuorum { answered, needed } => Error::NoQuorum { what: format!("'{key}'"), answered, needed },
-        Failure::Contended { rounds } => Error::Conflict {
-            name: key.to_string(),
-            found: format!("others changed it at the same time, {rounds} times"),
-        },
-        Failure::Unknown => Error::Conflict {
-            name: key.to_string(),
-            found: format!("{}: peers went away, or others changed it, in the middle", Error::IN_DOUBT),
-        },
+        Failure::Contended { rounds } => Error::contended(key.to_string(), rounds),
+        Failure::Unknown => in_doubt(key.to_string(), "peers went away, or others changed it, in the middle"),
     }
+}
+
+fn in_doubt(name: String, cause: &str) -> Error {
+    Error::conflict(name, format!("whether the change was made is unknown: {cause}"))
+        .with_code(ErrorCode::UnknownOutcome)
 }
 
 #[cfg(test)]

@@ -92,26 +92,32 @@ impl WitnessNote {
 /// Tells a peer that has forgotten why it stops, and how to go on.
 pub(super) fn refusal(me: PeerId) -> Error {
     Error::invalid(
-        ErrorCode::ForgottenPromises.message(&[&me.short()])
-            + ": its data directory is a copy or was rolled back, and another member has seen a later state of it",
+        format!(
+            "peer {} has forgotten what it promised: its data directory is a copy or was rolled back, \
+             and another member has seen a later state of it",
+            me.short()
+        ),
         "to join as a new member, delete the file 'identity' in this directory and start again; give a copy a name \
          of its own (--name, or MeshBuilder::name in Rust). \
          To restore a whole mesh, stop all members first, and then unpack all copies anew. If this is \
          the original and the others are copies, stop those, and run: shoal recover --keep-history --dir DIR",
     )
+    .with_code(ErrorCode::ForgottenPromises)
 }
 
 /// Tells a peer that has met a member of another history why it stops, and how to go on.
 pub(super) fn divergence(me: PeerId, member: &str) -> Error {
     Error::invalid(
         format!(
-            "{} in another history: two copies of this mesh have run separately, and {member} is of the other one",
-            ErrorCode::ForgottenPromises.message(&[&me.short()])
+            "peer {} has forgotten what it promised in another history: two copies of this mesh have run separately, \
+             and {member} is of the other one",
+            me.short()
         ),
         "only one history can go on, without what the other has written since the copy. To keep this one, stop all \
          peers of the other, and start this peer again. To keep the other, move this directory away, and join with \
          an empty one: shoal up --invite, or MeshBuilder::invite in Rust",
     )
+    .with_code(ErrorCode::ForgottenPromises)
 }
 
 #[cfg(test)]

@@ -7,8 +7,8 @@ use shoal_cluster::consensus::proposer::{Acceptors, ProposalOptions, ProposalSta
 use shoal_register::{Decision, Ending, Outcome};
 use shoal_stored::Kind;
 use shoal_types::{
-    AppliedRequests, Attributes, BucketName, Error, Manifest, NameValue, ObjectName, RegisterKey, RegisterOp,
-    RequestId, Result, StoredObject,
+    AppliedRequests, Attributes, BucketName, Error, ErrorCode, Manifest, NameValue, ObjectName, RegisterKey,
+    RegisterOp, RequestId, Result, StoredObject,
 };
 
 use crate::metadata::conditional_write::{ConditionalWrite, PutCondition};
@@ -307,6 +307,7 @@ pub(crate) fn removed_since(name: &ObjectName, done: &str) -> Error {
 pub(crate) fn missing(name: &ObjectName) -> Error {
     let folder = name.as_str().rsplit_once('/').map_or("", |(folder, _)| folder);
     Error::not_found(format!("there is no object '{name}'"), format!("see what there is with: shoal ls {folder}/"))
+        .with_code(ErrorCode::UndefinedFile)
 }
 
 /// The outcome of a write.
@@ -350,7 +351,7 @@ pub(crate) fn conflict(name: &ObjectName, found: Option<&Manifest>) -> Error {
         Some(manifest) => format!("it has ETag {}", manifest.etag),
         None => "it does not exist".into(),
     };
-    Error::Conflict { name: name.to_string(), found }
+    Error::conflict(name.to_string(), found)
 }
 
 /// A conditional write depends on an earlier read, and does not wait for a slot.

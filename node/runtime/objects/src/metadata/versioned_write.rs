@@ -62,9 +62,6 @@ impl Metadata {
             }
             self.consensus.note_contended(&key);
         }
-        Err(Error::Conflict {
-            name: name.to_string(),
-            found: format!("others changed it at the same time, {TRIES} times"),
-        })
+        Err(Error::contended(name.to_string(), TRIES))
     }
 }

@@ -103,7 +103,7 @@ impl Metadata {
                 return Ok(());
             }
         }
-        Err(Error::Conflict { name: name.to_string(), found: format!("others removed its version, {TRIES} times") })
+        Err(Error::conflict(name.to_string(), format!("others removed its version, {TRIES} times")))
     }
 
     /// Keeps a version that is no longer current out of the history, even if another

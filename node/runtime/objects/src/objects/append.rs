@@ -18,7 +18,9 @@ use futures::stream::BoxStream;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::consensus::proposer::ProposalStart;
-use shoal_types::{AppliedRequests, Error, Etag, Format, Manifest, ObjectName, RegisterKey, RequestId, Result};
+use shoal_types::{
+    AppliedRequests, Error, ErrorCode, Etag, Format, Manifest, ObjectName, RegisterKey, RequestId, Result,
+};
 
 use crate::gc::lease::Lease;
 use crate::metadata::names::{self, AppendOutcome, NameRecord, PendingAppend};
@@ -128,8 +130,9 @@ impl Objects {
                         return Ok(made);
                     }
                     if tried.as_ref().is_some_and(|before| !found.appends.would_tell_since(before)) {
-                        let found = format!("{}: many others have changed it since", Error::LOST_SIGHT_OF);
-                        return Err(Error::Conflict { name: name.to_string(), found });
+                        let found = "whether the change was made is unknown and cannot be told any more: \
+                                     many others have changed it since";
+                        return Err(Error::conflict(name.to_string(), found).with_code(ErrorCode::LostSightOf));
                     }
                     expect(&name, &found, version.as_ref())?;
                     let format = format_after(&name, &found, format, of_new)?;
@@ -169,10 +172,7 @@ impl Objects {
                         Err(error) => return Err(error),
                     }
                 }
-                Err(Error::Conflict {
-                    name: name.to_string(),
-                    found: format!("others changed it at the same time, {TRIES} times"),
-                })
+                Err(Error::contended(name.to_string(), TRIES))
             };
             appended.await.map_err(|error| outcome(error, in_doubt))
         })
@@ -251,8 +251,11 @@ mod tests {
     /// made twice just when the peer knew that it could not tell.
     #[test]
     fn an_append_that_was_lost_sight_of_is_not_told_as_one_that_may_be_asked_for_again() {
-        let conflict = |found: &str| Error::Conflict { name: "b/k".into(), found: found.into() };
-        let (doubt, lost) = (conflict(Error::IN_DOUBT), conflict(Error::LOST_SIGHT_OF));
+        let conflict = |found: &str| Error::conflict("b/k", found);
+        let (doubt, lost) = (
+            conflict("others").with_code(ErrorCode::UnknownOutcome),
+            conflict("others").with_code(ErrorCode::LostSightOf),
+        );
         let removed = names::removed_since(&"b/k".parse().unwrap(), "appended to");
         for last in [lost.clone(), removed] {
             assert_eq!(outcome(last.clone(), Some(doubt.clone())), last);

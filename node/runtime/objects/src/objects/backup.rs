@@ -232,8 +232,8 @@ impl Objects {
                 }
                 (Ending::Refused, None) if is_late => lease = Lease::new(self),
                 (Ending::Refused, _) => {
-                    let found = "it exists, and is not as in the backup".into();
-                    return Err(Error::Conflict { name: record.key.to_string(), found });
+                    let found = "it exists, and is not as in the backup";
+                    return Err(Error::conflict(record.key.to_string(), found));
                 }
                 _ => return Ok(()),
             }

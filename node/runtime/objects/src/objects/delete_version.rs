@@ -113,5 +113,5 @@ impl Objects {
 }
 
 fn too_busy(name: &ObjectName) -> Error {
-    Error::Conflict { name: name.to_string(), found: format!("others changed it at the same time, {TRIES} times") }
+    Error::contended(name.to_string(), TRIES)
 }

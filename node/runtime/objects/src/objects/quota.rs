@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use shoal_cluster::common::{ServiceFuture, lock};
-use shoal_types::{BucketLimits, BucketName, Error, ObjectName, Result, StoredObject, units};
+use shoal_types::{BucketLimits, BucketName, Error, ErrorCode, ObjectName, Result, StoredObject, units};
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::metadata::system_record::SystemRecord;
@@ -306,9 +306,10 @@ impl Charge {
             false => "remove objects, old versions, dropped tables, unfinished uploads or stored answers",
         };
         Error::invalid(
-            format!("{}: the bucket '{bucket}' holds {used} of {quota}, and this does not fit", Error::OVER_QUOTA),
+            format!("the quota is used up: the bucket '{bucket}' holds {used} of {quota}, and this does not fit"),
             format!("{remedy}; or raise it: shoal bucket set {bucket} --quota SIZE"),
         )
+        .with_code(ErrorCode::OverQuota)
     }
 }
 

@@ -64,8 +64,8 @@ impl NamedActors {
         match self.read_head(name).await? {
             Some(present) if present.head.id == head.id => return Ok(()),
             Some(_) => {
-                let found = "it exists, and is not the actor in the backup".into();
-                return Err(Error::Conflict { name: name.to_string(), found });
+                let found = "it exists, and is not the actor in the backup";
+                return Err(Error::conflict(name.to_string(), found));
             }
             None => {}
         }

@@ -142,7 +142,8 @@ fn explain_quota(error: Error, bytes: u64) -> Error {
         return error;
     }
     let cause = format!("a new build of an actor needs {} beside the old one", units::bytes(bytes));
-    Error::invalid(error.to_string(), format!("{cause}: use a release build, or {}", error.hint()))
+    let hint = format!("{cause}: use a release build, or {}", error.hint());
+    error.with_hint(hint)
 }
 
 fn missing(code: &ShippedCode) -> Error {

@@ -11,7 +11,7 @@ use shoal_actor::{
 };
 use shoal_messages::{decode_parts, encode_parts, parts_length};
 use shoal_ports::{AnswerEnd, Program};
-use shoal_types::{Error, ErrorCode, JobId, ProgramFile, ProgramLimits, Result};
+use shoal_types::{Error, JobId, ProgramFile, ProgramLimits, Result};
 
 use super::{NamedActors, TurnInput, TurnOutput};
 use crate::actors::error_kind::error_kind;
@@ -156,7 +156,7 @@ fn encode_turn(turn: &TurnInput) -> Result<Bytes> {
 fn encode_outcome(tag: &Bytes, result: &Result<Vec<Bytes>>) -> Result<Bytes> {
     let error = result.as_ref().err().map(|error| {
         let error = &error.clone().for_users();
-        let code = error.code().map(ErrorCode::as_str);
+        let code = error.code();
         serde_json::json!({ "kind": error_kind(error), "message": error.to_string(), "hint": error.hint(), "code": code })
     });
     encode_parts(&error, std::iter::once(tag).chain(result.iter().flatten()).map(|value| &value[..]))

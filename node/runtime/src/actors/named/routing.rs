@@ -145,7 +145,7 @@ impl NamedActors {
             Some((peer, error)) => {
                 let what =
                     format!("no peer can run the actor '{}'\n  {}: {error}", request.name, host_name(self, peer));
-                Error::invalid(what, error.hint())
+                error.reworded(what)
             }
             None if is_shipped => Error::invalid(
                 format!("no living peer can run the shipped code of the actor '{}'", request.name),

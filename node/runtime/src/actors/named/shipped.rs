@@ -62,8 +62,8 @@ impl NamedActors {
 
     fn require_shipped_runner(&self) -> Result<&Arc<dyn ShippedActorRunner>, Refusal> {
         self.shipped_runner.get().ok_or_else(|| {
-            let error =
-                Error::invalid(ErrorCode::RunsNoPrograms.message(&[]), "start a peer with: shoal up --allow-exec");
+            let error = Error::invalid("it runs no programs", "start a peer with: shoal up --allow-exec")
+                .with_code(ErrorCode::RunsNoPrograms);
             if self.jobs.capabilities.has_engine() { Refusal::Unfit(error) } else { Refusal::OtherKind(error) }
         })
     }

@@ -125,7 +125,7 @@ impl Activation {
         let TurnOutput { state, outcomes } = self.run_code(&turn, &class, None).await?;
         if let [Outcome { reply, failure: Some(failure), .. }] = &outcomes[..] {
             return Ok(Some(match waiting.request.work {
-                ActorWork::Letters(_) => Err(Refusal::Rejected(Error::invalid(failure, ""))),
+                ActorWork::Letters(_) => Err(Refusal::Rejected(Error::task_failed(failure, ""))),
                 _ => Ok(ActorAnswer { version: None, digest: None, replies: vec![reply.clone()] }),
             }));
         }

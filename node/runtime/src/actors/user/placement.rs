@@ -127,7 +127,10 @@ impl UserActors {
         if refusals.len() > REFUSALS_SHOWN_MAX {
             what += &format!("\n  and {} more", refusals.len() - REFUSALS_SHOWN_MAX);
         }
-        Error::invalid(what, refusals.first().map(|(_, error)| error.hint()).unwrap_or_default())
+        match refusals.first() {
+            Some((_, error)) => error.reworded(what),
+            None => Error::invalid(what, ""),
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use shoal_cluster::common::member_table::MemberEntry;
 use shoal_messages::{BuildRule, Capability};
 use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{
-    Error, Etag, FlowHeader, JobId, JobStanding, JobWork, PeerId, Request, Response, Result, Salvage, wire,
+    Error, ErrorCode, Etag, FlowHeader, JobId, JobStanding, JobWork, PeerId, Request, Response, Result, Salvage, wire,
 };
 
 use crate::capabilities::executors::Executor;
@@ -212,7 +212,10 @@ impl Jobs {
             JobProgress::Planning { tries, began_ms, .. }
                 if *tries >= PLANNING_TRIES_MAX || *tries > 0 && since(*began_ms) < FATAL_PLANNING_MS =>
             {
-                Some(Error::invalid("the statement takes down the peers that plan it", "their logs tell why"))
+                Some(
+                    Error::invalid("the statement takes down the peers that plan it", "their logs tell why")
+                        .with_code(ErrorCode::DeadlyTask),
+                )
             }
             // Another plan would run all programs again, and no log tells what they have done.
             JobProgress::Running { work, version, .. }

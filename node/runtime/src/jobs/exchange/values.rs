@@ -8,7 +8,7 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::rpc;
 use shoal_messages::{Capability, FlowKind, ValueRequest};
 use shoal_ports::{ByteStream, Flow, FlowReader};
-use shoal_types::{Error, PeerId, RequestId, Result, wire};
+use shoal_types::{Error, ErrorCode, PeerId, RequestId, Result, wire};
 
 use crate::flow_messages;
 use crate::jobs::Jobs;
@@ -73,7 +73,11 @@ impl Jobs {
     }
 
     async fn answer_for_value(&self, request: ValueRequest) -> Result<ByteStream> {
-        let programs = self.ports.compute.programs().ok_or_else(|| Error::not_found("it runs no programs", ""))?;
+        let programs = self
+            .ports
+            .compute
+            .programs()
+            .ok_or_else(|| Error::not_found("it runs no programs", "").with_code(ErrorCode::RunsNoPrograms))?;
         match request {
             ValueRequest::Read { owner, value } => {
                 let mut pieces = programs.read_value(owner, value);

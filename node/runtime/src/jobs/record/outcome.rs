@@ -39,9 +39,8 @@ pub(crate) fn unknown_outcome(cause: &Error, remedy: Remedy, options: &JobOption
         }
     };
     match cause {
-        Error::Invalid { what, hint } if cause.is_unknown_outcome() && hint.is_empty() => Error::invalid(what, remedy),
-        Error::Invalid { what, hint } if cause.is_unknown_outcome() => {
-            Error::invalid(what, format!("{hint}; {remedy}"))
+        Error::Invalid { hint, .. } if cause.is_unknown_outcome() => {
+            cause.clone().with_hint(if hint.is_empty() { remedy } else { format!("{hint}; {remedy}") })
         }
         // Its own hint may say that nothing was changed.
         _ => Error::unknown_outcome(cause, remedy),
@@ -70,7 +69,7 @@ pub(crate) fn repeated_failure(mut failure: Error, job: JobId) -> Error {
         | Error::NotFound { hint, .. }
         | Error::BadData { hint, .. }
         | Error::Forbidden { hint, .. } => *hint = if hint.is_empty() { remedy } else { format!("{hint}; {remedy}") },
-        other => return Error::invalid(other.to_string(), remedy),
+        other => return Error::invalid(other.to_string(), remedy).with_code(other.code()),
     }
     failure
 }

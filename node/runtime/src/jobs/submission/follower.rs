@@ -18,7 +18,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use ractor::ActorRef;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_ports::FrameStream;
-use shoal_types::{Error, ErrorClass, JobId, JobOptions, Result};
+use shoal_types::{Error, ErrorClass, ErrorCode, JobId, JobOptions, Result};
 
 use self::resumption::Resumption;
 use crate::jobs::Jobs;
@@ -249,7 +249,8 @@ impl Follower {
         };
         let what = "the answer was lost in the middle, and the same stage gave other bytes when run again";
         let is_new = is_new.ok_or_else(|| match self.runs_programs {
-            true => Error::invalid(what, "a program gives another output each time: store it with --output"),
+            true => Error::invalid(what, "a program gives another output each time: store it with --output")
+                .with_code(ErrorCode::AnswerLost),
             false if !self.jobs.capabilities.has_engine() => Error::invalid(what, shoal_job::IMPURE_TASK_HINT),
             false => Error::bug(what),
         })?;

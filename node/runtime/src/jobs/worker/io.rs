@@ -193,10 +193,10 @@ impl Jobs {
     pub(crate) async fn fitness_here(self: &Arc<Self>, needs: ProgramNeeds) -> Fitness {
         match self.ports.compute.programs() {
             Some(programs) => programs.fitness(needs, Arc::new(WorkerIo::new(self.clone()))).await,
-            None => Fitness::Unfit(Error::invalid(
-                ErrorCode::RunsNoPrograms.message(&[]),
-                "start it with: shoal up --allow-exec",
-            )),
+            None => Fitness::Unfit(
+                Error::invalid("it runs no programs", "start it with: shoal up --allow-exec")
+                    .with_code(ErrorCode::RunsNoPrograms),
+            ),
         }
     }
 }

@@ -145,7 +145,7 @@ impl Peer {
         match &conditional.condition {
             PutCondition::IfAbsent => Err(refusal),
             PutCondition::IfMatch(wanted) if *wanted != etag => {
-                Err(Error::Conflict { name: name.to_string(), found: format!("it has ETag {etag}") })
+                Err(Error::conflict(name.to_string(), format!("it has ETag {etag}")))
             }
             _ => self.services.streams.drop_live(&self.caller, name, live, false, conditional.request).await,
         }

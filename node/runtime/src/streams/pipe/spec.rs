@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use shoal_ports::{Direction, Endpoint};
 use shoal_types::{
-    BucketName, Caller, Error, Format, Live, LiveDefinition, LiveKind, ObjectName, Result, is_remote_url, is_web_url,
-    shown_url,
+    BucketName, Caller, Error, ErrorCode, Format, Live, LiveDefinition, LiveKind, ObjectName, Result, is_remote_url,
+    is_web_url, shown_url,
 };
 
 use super::folder::refuse_table;
@@ -103,7 +103,8 @@ impl Streams {
                 let names: Vec<&str> = definition.columns.iter().map(|(name, _)| name.as_str()).collect();
                 if let Some(key) = endpoint.options.get("key").filter(|key| !names.contains(&key.as_str())) {
                     let hint = format!("its columns are: {}", names.join(", "));
-                    return Err(Error::invalid(format!("the sink has no column '{key}' to be its key"), hint));
+                    return Err(Error::invalid(format!("the sink has no column '{key}' to be its key"), hint)
+                        .with_code(ErrorCode::MissingColumn));
                 }
                 if let Some((key, places)) = endpoint.options.get("key").zip(definition.primary_key())
                     && !matches!(places[..], [place] if names.get(place) == Some(&key.as_str()))

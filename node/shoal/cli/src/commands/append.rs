@@ -316,11 +316,7 @@ impl Append {
                 (Err(error), _) | (_, Err(error)) => return Err(error),
             }
         }
-        Err(Error::Conflict {
-            name: name.into(),
-            found: format!("others changed it {INSPECTIONS_MAX} times meanwhile"),
-        }
-        .into())
+        Err(Error::conflict(name, format!("others changed it {INSPECTIONS_MAX} times meanwhile")).into())
     }
 }
 
@@ -370,6 +366,8 @@ mod tests {
 
     use clap::Parser;
 
+    use shoal_types::ErrorCode;
+
     use super::*;
 
     /// Replays `answers` in order. Returns the result and the number of attempts.
@@ -383,7 +381,7 @@ mod tests {
     }
 
     fn in_doubt() -> Error {
-        Error::Conflict { name: "b/k".into(), found: format!("{}: others", Error::IN_DOUBT) }
+        Error::conflict("b/k", "others").with_code(ErrorCode::UnknownOutcome)
     }
 
     /// Regression: the doubt was taken for a refusal and reported without the id, so a rerun appended twice.
@@ -397,7 +395,7 @@ mod tests {
     /// Regression: the append was resent under an id that the peer had forgotten, and was applied twice.
     #[tokio::test]
     async fn an_append_that_a_peer_has_lost_sight_of_is_not_sent_again() {
-        let lost = Error::Conflict { name: "b/k".into(), found: format!("{}: many others", Error::LOST_SIGHT_OF) };
+        let lost = Error::conflict("b/k", "many others").with_code(ErrorCode::LostSightOf);
         assert_eq!(check(&[Err(lost.clone())]).await, (Err(lost.clone().into()), 1));
         assert_eq!(check(&[Err(in_doubt()), Err(lost.clone())]).await, (Err(lost.into()), 2));
     }
@@ -406,7 +404,7 @@ mod tests {
     #[tokio::test]
     async fn what_an_append_in_doubt_meets_later_says_nothing_of_the_time_before() {
         let timeout = Error::Timeout { what: "an append".into(), ms: 1 };
-        let refused = Error::Conflict { name: "b/k".into(), found: "it has ETag 7".into() };
+        let refused = Error::conflict("b/k", "it has ETag 7");
         let no_quorum = Error::NoQuorum { what: "a name".into(), answered: 1, needed: 2 };
         let removed = Error::not_found("'b/k' was appended to, and removed since", "");
         let (came, heard) = check(&[Err(timeout.clone()), Err(refused.clone())]).await;

@@ -183,7 +183,7 @@ fn quorum_finding(status: &StatusView, layout: u64, placement: Option<&Placement
 fn member_findings(version: &str, addresses: usize, examination: &ExaminationView) -> Vec<Finding> {
     let name = &examination.name;
     if let Some(error) = &examination.error {
-        if ErrorCode::of_message(error) == Some(ErrorCode::LongPacketsLost) {
+        if examination.code.as_deref() == Some(ErrorCode::LongPacketsLost.as_str()) {
             return vec![Finding::new(
                 "reach",
                 Grade::Wrong,
@@ -264,6 +264,7 @@ mod tests {
             name: name.into(),
             version: "1".into(),
             error: None,
+            code: None,
             answer_ms: Some(0.4),
             clock_ahead_ms: Some(3),
             unreachable: vec![],

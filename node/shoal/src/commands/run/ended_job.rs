@@ -9,7 +9,7 @@ use shoal_cli::verification::tell_findings;
 use shoal_gateway::ClientError;
 use shoal_gateway::view::{JobView, LogView, RunReport};
 use shoal_runtime::Peer;
-use shoal_types::{ErrorClass, JobId, ProgramLog};
+use shoal_types::{ErrorClass, ErrorCode, JobId, ProgramLog};
 
 /// A job that has ended, and the peer that ran it.
 pub(super) enum EndedJob<'a> {
@@ -26,9 +26,12 @@ impl EndedJob<'_> {
         if let Err(SubmissionError::Peer(ClientError::Shoal(error))) = &received
             && error.class() == ErrorClass::User
         {
-            // The error has the log of the process that failed.
-            let (message, mut logs) = (error.to_string(), self.logs().await);
-            logs.retain(|log| !message.starts_with(&format!("{} ended", log.program)));
+            let mut logs = self.logs().await;
+            if matches!(error.code(), Some(ErrorCode::TaskFailed | ErrorCode::CommandNotFound)) {
+                // The error names the process that failed, and has its log.
+                let message = error.to_string();
+                logs.retain(|log| !message.contains(&format!("{} ", log.program)));
+            }
             tell(&logs_text(&logs, 0));
             if let Self::Mesh(failover, job) = self {
                 tell_findings(&failover.client(), job).await;

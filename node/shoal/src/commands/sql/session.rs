@@ -206,7 +206,7 @@ impl Session {
             Err(SubmissionError::Here(failure)) => Err(failure),
             Err(SubmissionError::Peer(ClientError::Shoal(error))) if error.is(ErrorCode::RemoteNotAllowed) => {
                 let hint = format!("{}; with --local, this process reads it instead", error.hint());
-                Err(Error::invalid(error.to_string(), hint).into())
+                Err(error.with_hint(hint).into())
             }
             Err(SubmissionError::Peer(error)) => {
                 let is_missing = matches!(&error, ClientError::Shoal(Error::NotFound { .. }));

@@ -43,7 +43,7 @@ impl UpArgs {
 /// Gives a start that ends outside the invite's mesh the exit code for that.
 pub(super) fn not_joined(error: Error) -> Failure {
     match error {
-        Error::Invalid { what, hint } => Failure::mesh(what, hint),
+        Error::Invalid { what, hint, .. } => Failure::mesh(what, hint),
         other => other.into(),
     }
 }

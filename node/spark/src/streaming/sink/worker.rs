@@ -79,12 +79,12 @@ impl Worker {
         let seconds = ProgramLimits::default().seconds;
         let what = match tokio::time::timeout(Duration::from_secs(seconds), self.printing.join_next()).await {
             // Its hint names options of `shoal run`.
-            Ok(Some(Ok(Err(Error::Invalid { what, .. })))) => what,
+            Ok(Some(Ok(Err(error @ Error::Invalid { .. })))) => return error.with_hint(ELSEWHERE),
             Ok(Some(Ok(Err(error)))) => return error,
             Ok(_) => "the function of foreachBatch has ended its process".into(),
             Err(_) => format!("the function of foreachBatch took longer than {seconds} s for a batch"),
         };
-        Error::invalid(what, ELSEWHERE)
+        Error::task_failed(what, ELSEWHERE)
     }
 }
 

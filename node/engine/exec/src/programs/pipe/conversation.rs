@@ -176,12 +176,12 @@ impl Conversation {
 
     fn failure(&self, error: Error) -> DataFusionError {
         let text = error.to_string();
-        external(text.find(&self.pipe.error_mark).map_or(error, |start| Error::invalid(&text[start..], "")))
+        external(text.find(&self.pipe.error_mark).map_or(error, |start| Error::task_failed(&text[start..], "")))
     }
 
     fn bad_answer(&self, why: impl std::fmt::Display) -> DataFusionError {
         let Pipe { error_mark, title, .. } = &*self.pipe;
-        external(Error::invalid(format!("{error_mark}The answer of {title} is not what was declared: {why}"), ""))
+        external(Error::task_failed(format!("{error_mark}The answer of {title} is not what was declared: {why}"), ""))
     }
 }
 

@@ -109,5 +109,9 @@ pub(super) fn refusal(one: &DataType, other: &DataType, place: &str) -> Error {
         (lower, List) if lower != List => "list_contains(list, x) looks for a value, and unnest(list) gives rows",
         _ => "cast one of them to the type of the other",
     };
-    Error::invalid(ErrorCode::TypeMismatch.message(&[&sql_type_name(one), &sql_type_name(other), &place]), hint)
+    Error::invalid(
+        format!("the types {} and {} do not meet in {place}", sql_type_name(one), sql_type_name(other)),
+        hint,
+    )
+    .with_code(ErrorCode::TypeMismatch)
 }

@@ -11,7 +11,7 @@ use super::LiveBody;
 use crate::duration::interval_us;
 use crate::limits::checked;
 use crate::table_name::TableName;
-use crate::table_statement::parser::{ParseResult, StatementParser, refuse};
+use crate::table_statement::parser::{ParseResult, StatementParser, refuse, refuse_unsupported};
 use crate::table_statement::{DeclaredColumns, TableAction};
 use crate::tree::without_parentheses;
 
@@ -140,7 +140,7 @@ impl StatementParser {
         source.columns.refuse_rules("a source")?;
         let (name, at) = (self.inner.parse_identifier()?, source.columns.is_nullable.len());
         if self.inner.peek_token() == Token::LParen {
-            return refuse(format!("{name} (…) is not supported"), RULES);
+            return refuse_unsupported(format!("{name} (…) is not supported"), RULES);
         }
         let computed = || refuse(format!("a source cannot compute its column {name}"), COMPUTED);
         if self.take("AS") {
@@ -166,7 +166,7 @@ impl StatementParser {
             }
         }
         if let Token::Word(option) = self.inner.peek_token().token {
-            return refuse(format!("{option} is not supported, on the column {name}"), RULES);
+            return refuse_unsupported(format!("{option} is not supported, on the column {name}"), RULES);
         }
         source.columns.refuse_rules("a source")
     }

@@ -2,7 +2,7 @@
 
 use futures::future::try_join_all;
 use shoal_ports::TableFile;
-use shoal_types::{Error, RemoteFile, Result, is_web_url, shown_url};
+use shoal_types::{Error, ErrorCode, RemoteFile, Result, is_web_url, shown_url};
 
 use super::RemoteFiles;
 use super::output::UNFINISHED;
@@ -25,7 +25,9 @@ impl RemoteFiles {
         let shown = shown_url(url);
         if is_web_url(url) {
             let hint = "check the address; on the web it names one file, and neither a folder nor a pattern";
-            return Err(Error::not_found(format!("there is no file at '{shown}'"), hint));
+            return Err(
+                Error::not_found(format!("there is no file at '{shown}'"), hint).with_code(ErrorCode::UndefinedFile)
+            );
         }
         let matcher = if pattern.is_empty() { None } else { Some(glob(pattern)?) };
         let listed = self.list_for(&folder, pattern).await?;
@@ -50,7 +52,8 @@ impl RemoteFiles {
             0 => Err(Error::not_found(
                 format!("there is no file at '{shown}'"),
                 "check the URL; a folder stands for all files below it, and in a pattern only ** crosses folders",
-            )),
+            )
+            .with_code(ErrorCode::UndefinedFile)),
             count if count > self.jobs.config.bounds.table_files => Err(Error::invalid(
                 format!("'{shown}' stands for more than {} files", self.jobs.config.bounds.table_files),
                 "name fewer with a longer prefix",

@@ -9,10 +9,10 @@ use arrow::ipc::reader::StreamReader;
 use futures::{StreamExt, stream};
 use shoal_formats::detection::{append_by_query, container_of_head, format_of_head};
 use shoal_gateway::view::JobStateView;
-use shoal_gateway::{Client, SqlUpdate};
+use shoal_gateway::{Client, ClientError, SqlUpdate};
 use shoal_ports::STAGING_FOLDER;
 use shoal_runtime::{ContentOptions, PutCondition};
-use shoal_types::{Error, ErrorCode, Format, JobOptions, ObjectName, Query, RequestId};
+use shoal_types::{Error, Format, JobOptions, ObjectName, Query, RequestId};
 
 use super::to_source::{format_of_name, read_in_background};
 use crate::failover::Failover;
@@ -106,15 +106,17 @@ impl TableAppend {
 
     /// Words an error of the statement for a caller who knows the files, and has not written it.
     fn failure(&self, error: SubmissionError, staged: &[ObjectName], origins: &[&Source]) -> Failure {
+        let is_misfit = matches!(&error, SubmissionError::Peer(ClientError::Shoal(error)) if is_misfit(error));
         match Failure::from(error) {
             failure if failure.is_mesh_error() => failure.hinting(self.unknown_hint()),
             Failure::Message { code, mut message, mut hint } => {
                 for (name, origin) in staged.iter().zip(origins) {
                     message = message.replace(name.as_str(), origin.to_string().trim_matches('\''));
                 }
-                if hint.contains('…') || ErrorCode::of_message(&message) == Some(ErrorCode::MissingColumn) {
+                if is_misfit {
                     let command = append_by_query("SELECT … FROM …", self.table.as_str());
-                    hint += &format!("; to append what a query makes of the file: {command}");
+                    hint += if hint.is_empty() { "" } else { "; " };
+                    hint += &format!("to append what a query makes of the file: {command}");
                 }
                 Failure::Message { code, message, hint }
             }
@@ -125,6 +127,13 @@ impl TableAppend {
     fn unknown_hint(&self) -> String {
         format!("nothing or all of it was appended; to go on, run it again with --id {}", self.id)
     }
+}
+
+/// Whether the columns or the values of a file do not fit the table, which a query could correct.
+fn is_misfit(error: &Error) -> bool {
+    use shoal_types::ErrorCode::{InvalidText, InvalidTime, MissingColumn, OutOfRange, TypeMismatch};
+    matches!(error, Error::BadData { .. })
+        || matches!(error.code(), Some(MissingColumn | InvalidText | InvalidTime | OutOfRange | TypeMismatch))
 }
 
 pub(super) fn quoted(text: &str) -> String {
