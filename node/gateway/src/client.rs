@@ -13,6 +13,7 @@ mod known;
 mod limits;
 mod login;
 mod objects;
+mod older_peer;
 mod peers;
 mod progress_stream;
 mod route;
@@ -196,7 +197,7 @@ impl Client {
         self.send(request).await.map(drop)
     }
 
-    /// A client whose jobs have these terms. An older peer [refuses](ClientError::refuses_job_options) them.
+    /// A client whose jobs have these terms.
     #[must_use]
     pub fn with_terms(&self, terms: JobTerms) -> Self {
         Self { terms: Arc::new(terms), ..self.clone() }
@@ -208,9 +209,6 @@ impl Client {
     }
 
     /// Like [`Client::sql`], with options. The rows of a detached job have only its id.
-    ///
-    /// # Errors
-    /// An older peer [refuses](ClientError::refuses_job_options) all options but the default ones.
     pub async fn submit_sql(&self, query: &Query, options: &JobOptions) -> Result<Rows> {
         self.post_sql(SqlRequest::of(query), options).await
     }

@@ -1,4 +1,4 @@
-use shoal_types::{Error, ErrorClass, ErrorCode};
+use shoal_types::{Error, ErrorClass};
 
 /// Why a request came to nothing.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -68,10 +68,6 @@ impl ClientError {
             Self::Cut { .. } => "see who is there with: shoal status; another peer can be asked with --peer".into(),
             Self::Silent { .. } => "look at that machine, or ask another peer with --peer HOST:PORT".into(),
             Self::Strange { .. } => "name a peer's gateway as --peer HOST:PORT; shoal up prints its own".into(),
-            // This client asks only for routes that its own release has.
-            Self::Shoal(error) if error.is(ErrorCode::UnknownRoute) => {
-                "that peer may run an earlier release, as shoal status shows: upgrade it".into()
-            }
             Self::Shoal(error) => error.hint(),
         }
     }
@@ -82,11 +78,6 @@ impl ClientError {
             Self::NoPeer { .. } | Self::Cut { .. } | Self::Silent { .. } | Self::Shoal(Error::NotReady { .. }) => true,
             Self::Strange { .. } | Self::Shoal(_) => false,
         }
-    }
-
-    /// Whether the peer is older than the options of jobs, and has started nothing.
-    pub fn refuses_job_options(&self) -> bool {
-        matches!(self, Self::Shoal(error) if error.is(ErrorCode::UnknownParameter))
     }
 
     pub(super) fn from_http(address: &str, error: &reqwest::Error) -> Self {

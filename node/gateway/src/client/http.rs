@@ -82,9 +82,9 @@ impl Client {
             if response.status().is_success() {
                 return Ok(response);
             }
-            let status = response.status();
+            let (status, address) = (response.status(), self.route.peer_of(response.url()));
             match self.parse::<ErrorBody>(response).await {
-                Ok(body) => Err(body.error.into_error().into()),
+                Ok(body) => Err(self.explain_if_older(address, body.error.into_error()).await.into()),
                 Err(ClientError::Strange { .. }) => Err(self.strange(format!("it answers with status {status}"))),
                 Err(error) => Err(error),
             }

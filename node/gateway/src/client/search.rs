@@ -16,7 +16,7 @@ use crate::proof::{ProofView, TLS_PLACE, proof};
 use crate::view::StatusView;
 
 /// How long another peer may take to show that it is there.
-const PROBE_TIME_MAX: Duration = Duration::from_secs(15);
+pub(super) const PROBE_TIME_MAX: Duration = Duration::from_secs(15);
 
 /// The head start of each peer before the next one is tried beside it.
 const HEAD_START: Duration = Duration::from_millis(100);
@@ -60,10 +60,6 @@ impl Client {
         url.query_pairs_mut().append_pair("key", &token.id().access_key_id()).append_pair("nonce", &nonce);
         let keyless = Login { trust: self.login.trust.clone(), ..Login::default() }.http_client(address).ok()?;
         let response = keyless.get(url).timeout(PROBE_TIME_MAX).send().await.ok()?;
-        if address.is_tls() && response.status() == StatusCode::UNAUTHORIZED {
-            // A peer before 0.4.0 has only its certificate to show.
-            return Some(());
-        }
         let place = if address.is_tls() { TLS_PLACE.to_owned() } else { response.remote_addr()?.to_string() };
         let given = read_json::<ProofView>(response, PROOF_BYTES_MAX).await?.proof?;
         (given == proof(token.secret(), &nonce, &place)?).then_some(())
@@ -106,7 +102,7 @@ pub(super) async fn read_status(response: Response) -> Option<StatusView> {
     read_json(response, JSON_BYTES_MAX).await
 }
 
-async fn read_json<T: DeserializeOwned>(response: Response, bytes_max: usize) -> Option<T> {
+pub(super) async fn read_json<T: DeserializeOwned>(response: Response, bytes_max: usize) -> Option<T> {
     serde_json::from_slice(&read_body(response, bytes_max).await?).ok()
 }
 

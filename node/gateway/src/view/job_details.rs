@@ -3,7 +3,7 @@ use shoal_types::{Fitness, JobDetails, JobWait, PeerId};
 
 use super::{ErrorView, JobView};
 
-/// A job with its options, and what it waits for. A peer of version 0.2 tells only `job`.
+/// A job with its options, and what it waits for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct JobDetailsView {
@@ -195,17 +195,5 @@ mod tests {
             json!({"kind": "task", "message": message, "hint": "", "peer": peer.to_string(), "task": "1.3",
                    "elapsed_ms": 12_300, "usual_ms": 900})
         );
-    }
-
-    #[test]
-    fn the_job_of_an_older_peer_has_default_details() {
-        let job = json!({
-            "id": "j", "coordinator": "a", "title": "q", "state": "done", "submitted_ms": 1, "elapsed_ms": 9,
-            "stages": [], "rows": 1, "fingerprint": null,
-            "scanned_local_bytes": 5, "scanned_remote_bytes": 6, "fetched_bytes": 7,
-            "events": [{"at_ms": 2, "event": "planned", "stages": 1, "tasks": 1}],
-        });
-        let details: JobDetailsView = serde_json::from_value(job).unwrap();
-        assert_eq!((details.job.events.len(), details.takeovers, details.waits.len()), (1, 0, 0));
     }
 }

@@ -26,11 +26,7 @@ fn pages(client: &Client, prefix: &str, of_markers: bool) -> impl Stream<Item = 
         let Some((client, prefix, after)) = state else { return Ok::<_, Failure>(None) };
         let page = match of_markers {
             false => client.list(&prefix, after.as_deref()).await?,
-            true => match client.list_markers(&prefix, after.as_deref()).await {
-                // A peer of an earlier release knows no markers.
-                Err(ClientError::Shoal(Error::Invalid { .. })) => return Ok(None),
-                page => page?,
-            },
+            true => client.list_markers(&prefix, after.as_deref()).await?,
         };
         let last = page.objects.last().map(|object| object.name.clone());
         let next = (page.more && last.is_some()).then_some((client, prefix, last));

@@ -8,7 +8,7 @@ mod received;
 mod request;
 
 use shoal_gateway::view::JobStateView;
-use shoal_gateway::{Client, ClientError, Rows, SqlUpdate};
+use shoal_gateway::{ClientError, Rows, SqlUpdate};
 use shoal_types::{Error, JobOptions, JobTerms};
 use tokio::time::{Instant, sleep};
 
@@ -57,19 +57,9 @@ impl Submission {
         mut options: JobOptions,
         terms: JobTerms,
     ) -> Result<Self, SubmissionError> {
-        let needs_options = options != JobOptions::default();
         options.request_id = Some(options.request_id.map_or_else(random::job_request_id, Ok)?);
         failover.set_write(options.request_id.filter(|_| request.is_write()));
-        let mut sender = Sender {
-            failover,
-            request,
-            options,
-            terms,
-            needs_options,
-            is_unnamed: false,
-            job: None,
-            losses: Vec::new(),
-        };
+        let mut sender = Sender { failover, request, options, terms, job: None, losses: Vec::new() };
         let rows = sender.connect().await?;
         if rows.is_repeated() && !sender.options.is_resent {
             say(format_args!("note: job {} has this request id already, so nothing runs again", rows.job()));
@@ -129,10 +119,6 @@ struct Sender {
     request: JobRequest,
     options: JobOptions,
     terms: JobTerms,
-    /// Whether the user has set options, which a peer must understand.
-    needs_options: bool,
-    /// Whether the request has gone to an older peer without its id.
-    is_unnamed: bool,
     job: Option<String>,
     /// The peers that were lost since the job was last seen to outlive one.
     losses: Vec<ClientError>,
@@ -142,17 +128,19 @@ impl Sender {
     async fn connect(&mut self) -> Result<Rows, SubmissionError> {
         let deadline = Instant::now() + RECOVERY_TIME_MAX;
         loop {
-            let error = match self.send(&self.failover.client()).await {
-                Ok(rows) => {
-                    if self.job.replace(rows.job().to_owned()).as_deref() == Some(rows.job()) {
-                        self.losses.clear();
+            let error =
+                match self.request.send(&self.failover.client().with_terms(self.terms.clone()), &self.options).await {
+                    Ok(rows) => {
+                        if self.job.replace(rows.job().to_owned()).as_deref() == Some(rows.job()) {
+                            self.losses.clear();
+                        }
+                        let is_attached =
+                            !self.options.is_detached && !matches!(self.request, JobRequest::Result { .. });
+                        self.failover.set_job(is_attached.then(|| rows.job()));
+                        return Ok(rows);
                     }
-                    let is_attached = !self.options.is_detached && !matches!(self.request, JobRequest::Result { .. });
-                    self.failover.set_job(is_attached.then(|| rows.job()));
-                    return Ok(rows);
-                }
-                Err(error) => error,
-            };
+                    Err(error) => error,
+                };
             let may_have_arrived = matches!(error, ClientError::Cut { .. } | ClientError::Silent { .. });
             let has_time = Instant::now() < deadline;
             if may_have_arrived {
@@ -168,47 +156,10 @@ impl Sender {
         }
     }
 
-    /// Sends the request once. An older peer gets it without the id, if nothing depends on that.
-    async fn send(&mut self, client: &Client) -> Result<Rows, ClientError> {
-        // An older peer reuses no answers, and need not be told so.
-        let mut needed = self.terms.clone();
-        needed.is_fresh = false;
-        if !self.request.is_known_to_refuse_options(client).await {
-            let mut sent = self.request.send(&client.with_terms(self.terms.clone()), &self.options).await;
-            if self.terms.is_fresh && sent.as_ref().is_err_and(|error| error.refuses_job_options()) {
-                sent = self.request.send(&client.with_terms(needed.clone()), &self.options).await;
-            }
-            match sent {
-                Err(error) if error.refuses_job_options() => {}
-                sent => return sent,
-            }
-        }
-        let older = format!("the peer at {} is older than this command", client.address());
-        if self.options.is_resent && self.is_write() {
-            let what = format!("the outcome of the job is unknown: {older}, and cannot continue it");
-            return Err(Error::invalid(what, self.remedy()).into());
-        }
-        if !needed.is_empty() {
-            let hint = "update the peer; or do without --verify, --reuse, --gpus and the like";
-            return Err(Error::invalid(format!("{older}, and lacks an option of this job"), hint).into());
-        }
-        if self.needs_options {
-            let hint = "update the peer; or do without --detach, --priority, --keep, --request-id and the like";
-            return Err(Error::invalid(format!("{older}, and takes no options for jobs"), hint).into());
-        }
-        self.is_unnamed = true;
-        self.request.send(client, &JobOptions::default()).await
-    }
-
     /// Turns to another peer, unless the request must not or cannot be sent again.
     async fn move_on(&mut self, error: ClientError, may_have_arrived: bool) -> Result<(), SubmissionError> {
         if may_have_arrived {
             self.options.is_resent = true;
-            if self.is_unnamed && self.is_write() {
-                let hint = "that peer knows no request ids, so the job was not sent again; before you repeat it, \
-                            look at its output, or at: DESCRIBE HISTORY 'TABLE'";
-                return Err(Failure::mesh(format!("the outcome of the job is unknown: {error}"), hint).into());
-            }
             self.losses.push(error.clone());
         }
         if !self.failover.switch().await {
@@ -238,8 +189,8 @@ impl Sender {
         match &self.job {
             // The peer knows best what is to be done.
             _ if matches!(&error, ClientError::Shoal(error) if error.is_unknown_outcome()) => error.into(),
-            _ if is_open && self.is_write() && !self.is_unnamed => Failure::from(error).hinting(self.remedy()).into(),
-            Some(job) if is_open && !self.is_unnamed => {
+            _ if is_open && self.is_write() => Failure::from(error).hinting(self.remedy()).into(),
+            Some(job) if is_open => {
                 let hint = format!("the job may go on without this peer; at any other: shoal job result {job}");
                 Failure::from(error).hinting(hint).into()
             }

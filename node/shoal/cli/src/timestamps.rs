@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use chrono::NaiveDate;
 use shoal_gateway::{Client, ClientError};
-use shoal_types::{Error, ErrorCode};
+use shoal_types::Error;
 
 use crate::failure::Failure;
 use crate::units;
@@ -72,12 +72,11 @@ fn check_time_left(text: &str, left_ms: u64) -> Result<u64, String> {
     }
 }
 
-/// Returns the mesh time, or this machine's if the peer runs a release before 0.6.0.
+/// Returns the mesh time.
 pub(crate) async fn mesh_now_ms(client: &Client) -> Result<u64, ClientError> {
     let mut retries = 0;
     loop {
         match client.mesh_time_ms().await {
-            Err(ClientError::Shoal(error)) if error.is(ErrorCode::UnknownRoute) => return Ok(now_ms()),
             Err(ClientError::Shoal(Error::NotReady { .. })) if retries < TIME_RETRIES => retries += 1,
             answer => return answer,
         }

@@ -10,7 +10,7 @@ use shoal_cli::target::Target;
 use shoal_cli::transfer::{self, Source, Upload};
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::PutCondition;
-use shoal_types::{BucketName, Error, ErrorCode, Format, ObjectName};
+use shoal_types::{BucketName, Error, Format, ObjectName};
 use tokio::process::Command;
 
 /// A link to `python/src/shoal/_pinning.py`.
@@ -117,14 +117,10 @@ fn is_lock(name: &str) -> bool {
     parts.is_some_and(|(_, hash)| hash.len() == 64 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// Returns the peers' platforms as JSON for the script. Releases before 0.6.0 report none.
+/// Returns the peers' platforms as JSON for the script.
 async fn peer_platforms(mesh: Option<&Failover>) -> Result<String, ClientError> {
-    let none = "{}".to_owned();
-    let Some(mesh) = mesh else { return Ok(none) };
-    match mesh.ask(async |client| client.program_platforms().await).await {
-        Err(ClientError::Shoal(error)) if error.is(ErrorCode::UnknownRoute) => Ok(none),
-        platforms => Ok(platforms?.to_string()),
-    }
+    let Some(mesh) = mesh else { return Ok("{}".to_owned()) };
+    Ok(mesh.ask(async |client| client.program_platforms().await).await?.to_string())
 }
 
 async fn pin(packages: &[String], is_lasting: bool, platforms: String) -> Result<PinnedFiles, Failure> {

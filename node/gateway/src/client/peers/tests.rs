@@ -25,6 +25,8 @@ enum Mode {
     OtherMesh,
     /// Tells the mesh's status, and passes on the proofs of the first peer.
     Impostor,
+    /// Runs this release, and has no route but that of its status.
+    WithoutRoutes(&'static str),
 }
 
 struct Mocks {
@@ -110,6 +112,9 @@ impl Mocks {
             (200, json!({"proof": proof(token().secret(), &nonce[..32], place)}).to_string())
         } else if head.starts_with("GET /v1/status") {
             (200, self.status(at, if mode == Mode::OtherMesh { "other" } else { "own" }))
+        } else if matches!(mode, Mode::WithoutRoutes(_)) {
+            let error = json!({"kind": "not_found", "code": "unknown_route", "message": "no route", "hint": ""});
+            (404, json!({"error": error}).to_string())
         } else if head.starts_with("HEAD") {
             (200, String::new())
         } else {
@@ -120,8 +125,9 @@ impl Mocks {
     fn status(&self, own: usize, mesh: &str) -> String {
         let modes = self.modes.lock().unwrap();
         let member = |(at, gateway): (usize, &String)| {
+            let version = if let Mode::WithoutRoutes(version) = modes[at] { version } else { "" };
             json!({
-                "id": at.to_string(), "name": "", "zone": "", "weight": 1, "addresses": [], "version": "",
+                "id": at.to_string(), "name": "", "zone": "", "weight": 1, "addresses": [], "version": version,
                 "state": if modes[at] == Mode::Frozen { Health::Dead } else { Health::Alive }, "self": at == own,
                 "in_layout": true, "share": 0.0, "since_seconds": 0.0, "pid": 1, "gateway": gateway,
             })
@@ -132,6 +138,20 @@ impl Mocks {
             "secret_generation": 0, "secret_changing": false,
         });
         status.to_string()
+    }
+}
+
+#[tokio::test]
+async fn the_refusal_of_an_older_peer_names_both_releases() {
+    const OWN: &str = env!("CARGO_PKG_VERSION");
+    let refusal =
+        async |version| Mocks::start(&[Mode::WithoutRoutes(version)]).await.client(None).jobs().await.unwrap_err();
+    let older = refusal("0.6.0+3fa91c07be42").await;
+    assert!(older.to_string().ends_with(&format!("runs Shoal 0.6.0, and this client runs {OWN}: no route")), "{older}");
+    assert_eq!(older.hint(), format!("upgrade the peer to {OWN}"));
+    assert!(matches!(older, ClientError::Shoal(shoal_types::Error::Invalid { .. })), "it is not a missing object");
+    for version in [OWN, "10.0.0"] {
+        assert_eq!(refusal(version).await.to_string(), "no route");
     }
 }
 

@@ -146,7 +146,7 @@ impl ListArgs {
 
     async fn named(&self, client: &Client) -> Result<NamedActorPage, Failure> {
         let Some(prefix) = &self.prefix else {
-            // A peer of an earlier release, or one without a quorum, still tells the others.
+            // A peer without a quorum still tells the others.
             let page = client.named_actors("", None).await;
             return Ok(page
                 .inspect_err(|it| say(format!("warning: named actors are missing: {it}")))

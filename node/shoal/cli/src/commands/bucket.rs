@@ -136,7 +136,7 @@ impl BucketArgs {
             BucketCommand::Show { name, json, target } => {
                 let client = target.client()?;
                 let settings = client.bucket(&name).await?;
-                show(&Bucket { settings, limits: limits::or_none(client.limits(&name).await)? }, json)
+                show(&Bucket { settings, limits: client.limits(&name).await? }, json)
             }
             BucketCommand::Set(args) => args.run().await,
         }
@@ -155,7 +155,7 @@ impl SetArgs {
         };
         let limits = match &limits_change {
             Some(change) => client.change_limits(&name, change).await?,
-            None => limits::or_none(client.limits(&name).await)?,
+            None => client.limits(&name).await?,
         };
         let has_history = settings.history_s > 0;
         show(&Bucket { settings, limits }, json)?;
@@ -180,7 +180,7 @@ async fn list(target: &Target, json: bool) -> Result<(), Failure> {
     let client = target.client()?;
     let plain = |settings: BucketView| (settings.name.clone(), Bucket { settings, limits: LimitsView::default() });
     let mut buckets: BTreeMap<String, Bucket> = client.buckets().await?.into_iter().map(plain).collect();
-    for limits in limits::or_none(client.all_limits().await)? {
+    for limits in client.all_limits().await? {
         let usual = BucketView { name: limits.name.clone(), history_s: 0, replicas: None, write_copies: None };
         let settings = buckets.remove(&limits.name).map_or(usual, |bucket| bucket.settings);
         buckets.insert(limits.name.clone(), Bucket { settings, limits });

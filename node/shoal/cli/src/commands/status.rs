@@ -44,7 +44,6 @@ struct Report {
 impl Report {
     async fn of(client: &Client) -> Result<Self, ClientError> {
         let status = client.status().await?;
-        // A peer of an earlier release does not tell.
         Ok(Self { status, garbage: client.garbage_here().await.ok().flatten() })
     }
 }

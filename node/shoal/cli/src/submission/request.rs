@@ -2,7 +2,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use shoal_gateway::view::{RunOptions, RunRequest};
 use shoal_gateway::{Client, ClientError, Rows};
-use shoal_types::{Error, ErrorCode, JobOptions, Query};
+use shoal_types::{Error, JobOptions, Query};
 
 /// Reads the files that go along with programs, each time from their start.
 pub type Files = Box<dyn Fn() -> BoxStream<'static, Result<Bytes, Error>> + Send + Sync>;
@@ -35,24 +35,11 @@ impl JobRequest {
     pub(super) async fn send(&self, client: &Client, job_options: &JobOptions) -> Result<Rows, ClientError> {
         match self {
             Self::Sql { query, .. } => client.submit_sql(query, job_options).await,
-            Self::InSession { query, session, .. } => {
-                client.submit_in_session(query, session, job_options).await.map_err(|error| if_older(error, client))
-            }
-            Self::Script(script) => {
-                client.submit_script(script, job_options).await.map_err(|error| if_older(error, client))
-            }
+            Self::InSession { query, session, .. } => client.submit_in_session(query, session, job_options).await,
+            Self::Script(script) => client.submit_script(script, job_options).await,
             Self::Run { request, options, files } => client.submit_run(request, options, job_options, files()).await,
             Self::Result { job } => client.job_result(job).await,
         }
-    }
-
-    /// Asks for the peer's version before an upload, because a refusal may get lost behind a large body.
-    pub(super) async fn is_known_to_refuse_options(&self, client: &Client) -> bool {
-        if !matches!(self, Self::Run { request, .. } if !request.files.is_empty() || request.each.is_some()) {
-            return false;
-        }
-        let Ok(status) = client.status().await else { return false };
-        status.this().is_some_and(|peer| peer.version.starts_with("0.1.") || peer.version.starts_with("0.2."))
     }
 
     pub(super) fn is_write(&self) -> bool {
@@ -64,13 +51,4 @@ impl JobRequest {
             Self::Result { .. } => false,
         }
     }
-}
-
-/// Explains the refusal of a peer that knows no sessions.
-fn if_older(error: ClientError, client: &Client) -> ClientError {
-    if !matches!(&error, ClientError::Shoal(error) if error.is(ErrorCode::UnknownField)) {
-        return error;
-    }
-    let what = format!("the peer at {} is older than this command, and has no sessions", client.address());
-    Error::invalid(what, "update the peer; or do without transactions, SET, USE and detached scripts").into()
 }

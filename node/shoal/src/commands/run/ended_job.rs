@@ -48,7 +48,7 @@ impl EndedJob<'_> {
                 let what = format!("the job has ended, but it is not known whether items failed: {error}");
                 return Err(Failure::mesh(what, "run it again, with --resume if it has an --output"));
             }
-            // A peer of version 0.2 has logs, but no reports.
+            // The job is done all the same, and its logs may still be had.
             Err(_) => {
                 tell(&logs_text(&self.logs().await, 0));
                 RunReport::default()

@@ -44,7 +44,7 @@ impl CarriedSession {
         !self.state().session.settings.macros.is_empty()
     }
 
-    /// The session to send. `None` if the statement means the same without it, so that older peers answer too.
+    /// The session to send. `None` if the statement means the same without it.
     pub(super) fn for_statement(&self, statement: &ScriptStatement) -> Option<SqlSession> {
         let session = &self.state().session;
         (*session != SqlSession::default() || statement.needs_session()).then(|| session.clone())

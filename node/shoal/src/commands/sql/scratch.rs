@@ -12,7 +12,7 @@ use shoal_cli::listing;
 use shoal_cli::transfer::{self, Source, Upload};
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::PutCondition;
-use shoal_types::{Error, ErrorCode, Format, ObjectName};
+use shoal_types::{Error, Format, ObjectName};
 use tempfile::TempDir;
 
 const LOCAL_PREFIX: &str = "shoal-temporary-";
@@ -77,13 +77,11 @@ pub(super) struct MeshScratch {
 }
 
 impl MeshScratch {
-    /// A key that reaches only some buckets uses its scratch folder, or at a peer of 0.3.0 the first of them.
+    /// A key that reaches only some buckets uses its scratch folder.
     pub(super) async fn open(mesh: &Failover) -> Result<Self, Failure> {
         let key = mesh.ask(async |client| client.own_key().await).await?;
-        let (is_read_only, buckets, own) =
-            key.map(|key| (key.read_only, key.buckets.unwrap_or_default(), key.scratch_folder)).unwrap_or_default();
-        let first = buckets.first().filter(|_| buckets.iter().all(|bucket| bucket != BUCKET));
-        let folder = match own.as_ref().or(first) {
+        let (is_read_only, own) = key.map(|key| (key.read_only, key.scratch_folder)).unwrap_or_default();
+        let folder = match own {
             Some(parent) => format!("{parent}/_{BUCKET}/"),
             None => format!("{BUCKET}/"),
         };
@@ -115,12 +113,7 @@ impl MeshScratch {
 
     /// Uses the mesh time. By a clock that is ahead, the objects that other clients are using would seem stale.
     pub(super) async fn remove_stale(&self) {
-        let now = match self.mesh.client().mesh_time_ms().await {
-            Ok(now_ms) => time_of(now_ms),
-            // Releases before 0.6.0 have no mesh time.
-            Err(ClientError::Shoal(error)) if error.is(ErrorCode::UnknownRoute) => SystemTime::now(),
-            Err(_) => return,
-        };
+        let Ok(now) = self.mesh.client().mesh_time_ms().await.map(time_of) else { return };
         self.remove_if(&self.folder, |written| written + LIFETIME_MAX < now).await;
     }
 

@@ -61,14 +61,6 @@ fn parse_prefix(text: &str) -> Result<String, String> {
     }
 }
 
-/// A peer of an earlier release has no limits.
-pub(super) fn or_none<T: Default>(answer: Result<T, ClientError>) -> Result<T, ClientError> {
-    match answer {
-        Err(ClientError::Shoal(Error::NotFound { .. })) => Ok(T::default()),
-        answer => answer,
-    }
-}
-
 /// A label and a text for the quota, and for each rule.
 pub(super) fn describe(limits: &LimitsView) -> Vec<(&'static str, String)> {
     let quota = limits.quota_bytes.map(|quota| match limits.used_bytes {

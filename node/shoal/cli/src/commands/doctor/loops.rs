@@ -39,7 +39,7 @@ pub(super) async fn check_library_peers(client: &Client, status: &StatusView) ->
     findings
 }
 
-/// Finds nothing at a peer that is unreachable or runs an earlier release. Other checks report both.
+/// Finds nothing at a peer that is unreachable. Another check reports that.
 async fn check_member(client: &Client, member: &MemberView) -> Vec<Finding> {
     let mut loops = client.background_loops_of(&member.id).await.unwrap_or_default();
     for status in &mut loops {

@@ -14,7 +14,7 @@ const PEERS_MAX: usize = 16;
 /// Names that are listed for each relay.
 const NAMES_MAX: usize = 5;
 
-/// One finding for each peer that uses relays. A peer of an earlier release tells nothing.
+/// One finding for each peer that uses relays.
 pub(super) async fn check(client: &Client, status: &StatusView) -> Vec<Finding> {
     let mut peers = client.usage().await.unwrap_or_default();
     peers.retain(|peer| peer.relayed > 0);
