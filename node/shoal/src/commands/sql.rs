@@ -94,7 +94,7 @@ pub(crate) struct SqlArgs {
     no_reuse: bool,
 
     /// Fail a statement that has not ended after this time, for example 90s or 2h.
-    #[arg(long, alias = "job-timeout", value_name = "TIME", value_parser = parse_duration_ms, help_heading = "Job")]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration_ms, help_heading = "Job")]
     timeout: Option<u64>,
 
     #[command(flatten)]
