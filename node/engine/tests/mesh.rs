@@ -160,7 +160,11 @@ impl Mesh {
         let format = Format::of_name(name);
         let mut cutter = cutter(name, format, limits);
         let mut cuts = cutter.push(bytes.clone()).unwrap();
-        cuts.extend(cutter.finish().unwrap());
+        while let last = cutter.finish().unwrap()
+            && !last.is_empty()
+        {
+            cuts.extend(last);
+        }
         assert_eq!(cuts.iter().map(Bytes::len).sum::<usize>(), bytes.len());
         let inline = (bytes.len() <= 64).then(|| bytes.clone());
         let mut chunks = Vec::new();

@@ -157,12 +157,7 @@ impl Client {
     }
 
     /// Jobs, newest first, without their events.
-    pub async fn jobs(&self) -> Result<Vec<JobView>> {
-        self.fetch(Method::GET, self.url(&["jobs"])).await
-    }
-
-    /// Like [`Client::jobs`], each with the key that has submitted it.
-    pub async fn jobs_with_keys(&self) -> Result<Vec<ListedJobView>> {
+    pub async fn jobs(&self) -> Result<Vec<ListedJobView>> {
         self.fetch(Method::GET, self.url(&["jobs"])).await
     }
 
@@ -204,16 +199,12 @@ impl Client {
     }
 
     /// Starts a query. Dropping the rows cancels it.
-    pub async fn sql(&self, query: &Query) -> Result<Rows> {
-        self.submit_sql(query, &JobOptions::default()).await
-    }
-
-    /// Like [`Client::sql`], with options. The rows of a detached job have only its id.
-    pub async fn submit_sql(&self, query: &Query, options: &JobOptions) -> Result<Rows> {
+    /// The rows of a detached job have only its id.
+    pub async fn sql(&self, query: &Query, options: &JobOptions) -> Result<Rows> {
         self.post_sql(SqlRequest::of(query), options).await
     }
 
-    /// Like [`Client::submit_sql`], in a session; the empty text is a new one. If the statement changes the session,
+    /// Like [`Client::sql`], in a session; the empty text is a new one. If the statement changes the session,
     /// the metadata of the answer's schema has the next one under `shoal.session`.
     pub async fn submit_in_session(&self, query: &Query, session: &str, options: &JobOptions) -> Result<Rows> {
         self.post_sql(SqlRequest { session: Some(session.to_owned()), ..SqlRequest::of(query) }, options).await

@@ -43,13 +43,8 @@ impl Gateway {
         self.listener.address()
     }
 
-    /// Serves `peer` to every account of the machine, until stopped.
-    pub fn serve(self, peer: Peer) -> Serving {
-        self.serve_api(&Api::default(), peer)
-    }
-
     /// Serves `peer` with the settings of `api`, until stopped.
-    pub fn serve_api(self, api: &Api, peer: Peer) -> Serving {
+    pub fn serve(self, api: &Api, peer: Peer) -> Serving {
         self.listener.serve(api.router(peer), Api::limits())
     }
 }

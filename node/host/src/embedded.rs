@@ -84,7 +84,7 @@ impl Embedded {
             join: Vec::new(),
             form: true,
         };
-        let running = RunningPeer::start_with_remote(parts, RemoteConfig::new(Allowed::Everything)).await?;
+        let running = RunningPeer::start(parts, RemoteConfig::new(Allowed::Everything), None).await?;
         Ok(Self { running, _programs: EndPrograms(programs), _spill: spill })
     }
 }

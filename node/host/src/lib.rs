@@ -23,5 +23,5 @@ pub use shoal_mesh::host::{
 pub use shoal_programs::LocalPrograms;
 pub use shoal_programs::{ProgramOffer, end_programs};
 pub use shoal_remote::{Allowed, RemoteConfig};
-pub use start::{Parts, RunningPeer, engine_config, programs, programs_with};
+pub use start::{Parts, RunningPeer, engine_config, programs};
 pub use system::{SystemFiles, end_with_parent, leave_session};

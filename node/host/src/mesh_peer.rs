@@ -30,11 +30,6 @@ pub struct MeshPeer {
 impl MeshPeer {
     /// Starts it. Errors are those of its directory, its secret and its address.
     pub async fn start(self) -> Result<RunningPeer> {
-        self.start_with_remote(RemoteConfig::new(Allowed::Nothing)).await
-    }
-
-    /// Starts it, and lets it reach the URLs that `remote` allows.
-    pub async fn start_with_remote(self, remote: RemoteConfig) -> Result<RunningPeer> {
         let peer = shoal_net::peer_id(&self.identity);
         let memory_bytes = memory_bytes();
         let store = open_store(open_disk(&self.dir, DiskOptions::default())?, peer, memory_bytes)?;
@@ -52,6 +47,6 @@ impl MeshPeer {
         let form = self.join.is_empty();
         let role = RoleChange::default();
         let parts = Parts { network, store, engine, memory_bytes, files: None, info, role, join: self.join, form };
-        RunningPeer::start_with_remote(parts, remote).await
+        RunningPeer::start(parts, RemoteConfig::new(Allowed::Nothing), None).await
     }
 }

@@ -62,24 +62,13 @@ impl RunningPeer {
         self.programs.clone()
     }
 
-    /// Starts the peer, which reaches no URLs. What it logs is within a span with its short id.
-    pub async fn start(parts: Parts) -> Result<Self> {
-        Self::start_with_remote(parts, RemoteConfig::new(Allowed::Nothing)).await
-    }
-
-    /// Starts a peer that reaches the URLs that `remote` allows. It spools downloads where its engine spills.
-    pub async fn start_with_remote(parts: Parts, remote: RemoteConfig) -> Result<Self> {
-        start_in_span(parts, remote, None).await
-    }
-
-    /// Like [`RunningPeer::start_with_remote`]. With `programs`, the peer runs programs and shipped Rust code.
-    #[doc(hidden)]
-    pub async fn start_with_programs(
-        mut parts: Parts,
-        remote: RemoteConfig,
-        programs: Option<LocalPrograms>,
-    ) -> Result<Self> {
-        parts.engine.programs = programs.clone().map(|programs| Arc::new(programs) as _);
+    /// Starts a peer that reaches the URLs that `remote` allows. With `programs`, it runs programs and shipped Rust code.
+    ///
+    /// It spools downloads where its engine spills. What it logs is within a span with its short id.
+    pub async fn start(mut parts: Parts, remote: RemoteConfig, programs: Option<LocalPrograms>) -> Result<Self> {
+        if let Some(programs) = &programs {
+            parts.engine.programs = Some(Arc::new(programs.clone()));
+        }
         start_in_span(parts, remote, programs).await
     }
 
@@ -114,13 +103,8 @@ pub fn engine_config(threads: usize, spill_dir: impl Into<PathBuf>, memory_bytes
 
 /// Runs programs for jobs, below a directory that is theirs alone. For
 /// [`EngineConfig::programs`], where the owner of the machine allows it.
-pub fn programs(dir: &Path) -> Result<Arc<dyn Programs>> {
-    Ok(Arc::new(LocalPrograms::new(dir)?))
-}
-
-/// Like [`programs`], with GPUs, memory and labels for programs that ask for them.
-pub fn programs_with(dir: &Path, offer: ProgramOffer) -> Result<Arc<dyn Programs>> {
-    Ok(Arc::new(LocalPrograms::with_offer(dir, offer)?))
+pub fn programs(dir: &Path, offer: ProgramOffer) -> Result<Arc<dyn Programs>> {
+    Ok(Arc::new(LocalPrograms::new(dir, offer)?))
 }
 
 /// Boxed, so that the engine is set up by code of this crate, and not compiled again by each caller.

@@ -68,21 +68,13 @@ pub trait Compute: Send + Sync {
     }
 
     /// The plan of a job that runs a program, as [`Compute::plan`] of a query.
-    fn plan_program(&self, _: Arc<ProgramJob>, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
-        futures::future::ready(Err(Error::invalid("this engine runs no programs", ""))).boxed()
-    }
-
-    /// Like [`Compute::plan_program`], with further options.
-    fn plan_program_with(
+    fn plan_program(
         &self,
-        job: Arc<ProgramJob>,
-        options: ProgramOptions,
-        planning: Arc<dyn Planning>,
+        _: Arc<ProgramJob>,
+        _: ProgramOptions,
+        _: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
-        if options == ProgramOptions::default() {
-            return self.plan_program(job, planning);
-        }
-        futures::future::ready(Err(Error::invalid("this engine runs programs without options only", ""))).boxed()
+        futures::future::ready(Err(Error::invalid("this engine runs no programs", ""))).boxed()
     }
 
     /// Whether a statement may change tables, views or objects. It reads the text alone, and is
@@ -485,17 +477,11 @@ pub trait Cutter: Send {
     /// Takes the next bytes; gives the chunks that are complete.
     fn push(&mut self, bytes: Bytes) -> Result<Vec<Cut>>;
 
-    /// No more bytes come: the chunks that are left. Data that is not what
-    /// its format says is an error (`BadData`) only where it could never be
-    /// read; the caller then stores nothing. For a format whose structure is
-    /// at its end that is the whole object at once: [`Cutter::finish_some`]
-    /// does the same in bounded memory.
+    /// No more bytes come: gives some of the chunks that are left. Call it until it gives none.
+    ///
+    /// Data that is not what its format says is an error (`BadData`) only where it could never be read; the caller
+    /// then stores nothing.
     fn finish(&mut self) -> Result<Vec<Cut>>;
-
-    /// As [`Cutter::finish`], some chunks at a time: call it until it gives none.
-    fn finish_some(&mut self) -> Result<Vec<Cut>> {
-        self.finish()
-    }
 
     /// After an error of the finish: from now on it is finished as plain
     /// bytes, all of it. `false` where it does not have all of it any more.

@@ -82,12 +82,7 @@ pub type Offsets = BTreeMap<String, u64>;
 pub trait RecordReader: Send {
     /// The next records, some MiB at most. It returns within about a second, with none if need be.
     /// Dropping the future spoils the reader.
-    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>>;
-
-    /// Like [`RecordReader::fetch`], with all else that the other system tells. A peer calls this one.
-    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
-        Box::pin(async { Ok(Fetch::from(self.fetch().await?)) })
-    }
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetch>>;
 
     /// Says that all records fetched so far are stored. A broker that keeps the position itself
     /// may now forget them.

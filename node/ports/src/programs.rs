@@ -28,7 +28,14 @@ pub type AnswerEnd = Box<dyn FnMut(&[u8]) -> Result<bool> + Send>;
 /// the job does not retry it.
 pub trait Programs: fmt::Debug + Send + Sync {
     /// Runs a program over `input`; gives what it writes. `io` reads the chunks of its files.
-    fn run(&self, program: Program, io: Arc<dyn TaskIo>, input: ByteStream) -> ByteStream;
+    fn run(&self, program: Program, io: Arc<dyn TaskIo>, input: ByteStream) -> ByteStream {
+        let output = self.launch(Launch::new(program), io, input).try_filter_map(async |event| match event {
+            ProgramEvent::Output(bytes) => Ok(Some(bytes)),
+            ProgramEvent::Ended { failure: Some(failure), .. } => Err(failure),
+            ProgramEvent::Ended { failure: None, .. } | ProgramEvent::File { .. } => Ok(None),
+        });
+        output.boxed()
+    }
 
     /// Like [`Programs::run`], with retries, collected files and a report.
     ///
@@ -39,18 +46,7 @@ pub trait Programs: fmt::Debug + Send + Sync {
         launch: Launch,
         io: Arc<dyn TaskIo>,
         input: ByteStream,
-    ) -> BoxStream<'static, Result<ProgramEvent>> {
-        if !launch.needs.is_empty() {
-            return stream::iter([Err(unmet_needs())]).boxed();
-        }
-        if launch.retries > 0 || launch.holds_output || launch.collect.is_some() {
-            let error = Error::invalid("programs run without --keep-going, --retries and --collect here", "");
-            return stream::iter([Err(error)]).boxed();
-        }
-        let output = self.run(Program { command: launch.script, ..launch.program }, io, input);
-        let ended = ProgramEvent::Ended { report: Box::default(), failure: None };
-        output.map_ok(ProgramEvent::Output).chain(stream::iter([Ok(ended)])).boxed()
-    }
+    ) -> BoxStream<'static, Result<ProgramEvent>>;
 
     /// Sends one request to a long-lived program. An idle process is reused, unless
     /// `is_fresh`. `is_whole` sees all bytes of the answer.
@@ -61,27 +57,12 @@ pub trait Programs: fmt::Debug + Send + Sync {
     fn ask(
         &self,
         program: Program,
-        is_fresh: bool,
-        io: Arc<dyn TaskIo>,
-        input: ByteStream,
-        is_whole: AnswerEnd,
-    ) -> ByteStream;
-
-    /// Like [`Programs::ask`], for a program with needs.
-    fn ask_with(
-        &self,
-        program: Program,
         needs: ProgramNeeds,
         is_fresh: bool,
         io: Arc<dyn TaskIo>,
         input: ByteStream,
         is_whole: AnswerEnd,
-    ) -> ByteStream {
-        if !needs.is_empty() {
-            return stream::iter([Err(unmet_needs())]).boxed();
-        }
-        self.ask(program, is_fresh, io, input, is_whole)
-    }
+    ) -> ByteStream;
 
     /// Whether this machine meets the needs. It begins to install their packages, which `io` reads, and answers
     /// within a second.

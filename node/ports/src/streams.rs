@@ -92,11 +92,13 @@ pub trait LiveCompute: Send + Sync {
     }
 
     /// The changes that delete the rows of a source that have not changed after the append `up_to`, some MiB at a time.
+    /// Known rows that are confirmed are not deleted.
     fn deletions(
         &self,
         _: &ObjectName,
         _source: Arc<Live>,
         _up_to: u64,
+        _known: Option<KnownRows>,
         _: Arc<dyn StepIo>,
     ) -> BoxStream<'static, Result<Rows>> {
         Box::pin(stream::iter([Err(no_primary_keys())]))
@@ -115,17 +117,6 @@ pub trait LiveCompute: Send + Sync {
     /// Leaves out the changes that repeat a known row, and notes that row as confirmed.
     fn differences(&self, _: &KnownRows, changes: Rows) -> BoxFuture<'static, Result<Rows>> {
         Box::pin(async { Ok(changes) })
-    }
-
-    /// Like [`LiveCompute::deletions`], without the rows that are confirmed.
-    fn unconfirmed_deletions(
-        &self,
-        name: &ObjectName,
-        source: Arc<Live>,
-        (up_to, _): (u64, &KnownRows),
-        io: Arc<dyn StepIo>,
-    ) -> BoxStream<'static, Result<Rows>> {
-        self.deletions(name, source, up_to, io)
     }
 
     /// For each segment that is cleaned, its rows that are neither overwritten nor deleted in any of them,

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use futures::{FutureExt, StreamExt, stream};
 use shoal_cluster::common::config::PeerConfig;
 use shoal_cluster::common::shutdown::StopReason;
+use shoal_messages::Capabilities;
 use shoal_mocks::{Compute, Network, Tasks, WAIT, info, ports};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::Ports;
@@ -37,7 +38,7 @@ pub(crate) async fn peer() -> (Peer, Arc<Tasks>, Weak<Compute>) {
     let gone = Arc::downgrade(&compute);
     let network = Arc::new(Network::new(config.info.id, events));
     let ports = Ports { compute, spawner: tasks.clone(), ..ports(network) };
-    let peer = Peer::start(config, ports, inbound).await.unwrap();
+    let peer = Peer::start(Capabilities::stock(), config, ports, inbound).await.unwrap();
     let body = stream::iter([Ok(Bytes::from("text"))]).boxed();
     peer.put(ObjectName::new("a/b").unwrap(), Format::Bytes, PutCondition::Always, body).await.unwrap();
     let answer = peer.query(Query::new("SELECT 1")).await.unwrap();

@@ -98,7 +98,7 @@ impl PlanRunner {
     }
 
     async fn change(&self, change: CatalogChange, title: String) -> Result<()> {
-        self.run_change(change.to_source()?, title).await
+        self.run_change(change.to_source(false)?, title).await
     }
 
     async fn run_change(&self, source: QuerySource, title: String) -> Result<()> {

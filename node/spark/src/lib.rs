@@ -48,19 +48,14 @@ use self::service::ConnectService;
 pub const SPARK_VERSION: &str = "4.3.0";
 
 /// Serves Spark Connect. `peer` is the owner's handle.
-pub fn router(peer: Peer, loopback: LoopbackAccess) -> Router {
-    Router::new().fallback(service::handle).with_state(ConnectService::start(peer, loopback))
-}
-
-/// Like [`router`]. Streaming queries reach Kafka through `connector`, and run `foreachBatch` by `programs`.
-pub fn router_with_streams(
+/// Streaming queries reach Kafka through `connector`, and run `foreachBatch` by `programs`.
+pub fn router(
     peer: Peer,
     loopback: LoopbackAccess,
     connector: std::sync::Arc<dyn shoal_ports::Connector>,
     programs: Option<std::sync::Arc<dyn shoal_ports::Programs>>,
 ) -> Router {
-    let service = ConnectService::start(peer, loopback);
-    service.stream_ports.get_or_init(|| streaming::StreamPorts { connector, programs });
+    let service = ConnectService::start(peer, loopback, streaming::StreamPorts { connector, programs });
     Router::new().fallback(service::handle).with_state(service)
 }
 

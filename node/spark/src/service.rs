@@ -38,7 +38,7 @@ pub(crate) struct ConnectService {
     loopback: LoopbackAccess,
     sessions: SessionRegistry,
     long_errors: Arc<LongErrors>,
-    pub stream_ports: OnceLock<StreamPorts>,
+    pub stream_ports: StreamPorts,
 }
 
 /// The service as the sender of one call may use it.
@@ -50,13 +50,13 @@ struct CallerService {
 }
 
 impl ConnectService {
-    pub(crate) fn start(owner: Peer, loopback: LoopbackAccess) -> Arc<Self> {
+    pub(crate) fn start(owner: Peer, loopback: LoopbackAccess, stream_ports: StreamPorts) -> Arc<Self> {
         let service = Arc::new(Self {
             owner,
             loopback,
             sessions: SessionRegistry::new(),
             long_errors: Arc::default(),
-            stream_ports: Default::default(),
+            stream_ports,
         });
         tokio::spawn(sweep(Arc::downgrade(&service)));
         service

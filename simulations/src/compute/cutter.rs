@@ -43,8 +43,12 @@ mod tests {
             for at in (0..bytes.len()).step_by(piece) {
                 cuts.extend(cutter.push(bytes.slice(at..bytes.len().min(at + piece))).unwrap());
             }
-            cuts.extend(cutter.finish().unwrap());
-            assert!(cutter.finish_some().unwrap().is_empty());
+            while let last = cutter.finish().unwrap()
+                && !last.is_empty()
+            {
+                cuts.extend(last);
+            }
+            assert!(cutter.finish().unwrap().is_empty());
             cuts
         };
         let whole = cut(2_000);

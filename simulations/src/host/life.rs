@@ -87,7 +87,7 @@ impl World {
         };
         let (world, number) = (self.clone(), incarnation.number);
         let starting = incarnation.spawn("start", async move {
-            match Peer::start_with(capabilities, config, ports, inbound).await {
+            match Peer::start(capabilities, config, ports, inbound).await {
                 Ok(peer) => {
                     let mesh = tasks.map(|tasks| tasks.attach(&peer));
                     world.started(id, number, peer, mesh);

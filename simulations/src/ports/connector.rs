@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt, ready};
-use shoal_ports::{Connector, Direction, Endpoint, FetchedRecords, Offsets, RecordReader, RowWriter};
+use shoal_ports::{Connector, Direction, Endpoint, Fetch, FetchedRecords, Offsets, RecordReader, RowWriter};
 use shoal_types::{Error, Result};
 
 use crate::compute::LiveRow;
@@ -80,7 +80,7 @@ impl Connection {
 }
 
 impl RecordReader for Connection {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetch>> {
         async move {
             self.travel(FETCH_TIME_MAX).await?;
             let (state, mut fetched) = (self.port.world.state(), FetchedRecords::new());
@@ -93,7 +93,7 @@ impl RecordReader for Connection {
             if self.random.chance(0.5) {
                 fetched.reverse();
             }
-            Ok(fetched)
+            Ok(fetched.into())
         }
         .boxed()
     }

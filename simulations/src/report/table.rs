@@ -38,20 +38,11 @@ impl Report {
     /// Text of at most 100 columns: the verdict, each violation with the command
     /// that replays it (a line of its own, never cut), then figures.
     pub fn to_table(&self) -> String {
-        self.to_table_with_sites(&[])
+        self.to_table_with_costs(&[], &[], &RunCosts::default())
     }
 
-    /// The same, with the bytes between sites.
-    pub fn to_table_with_sites(&self, sites: &[SiteTraffic]) -> String {
-        self.to_table_with_failures(sites, &[])
-    }
-
-    /// The same, with the reasons why operations failed.
-    pub fn to_table_with_failures(&self, sites: &[SiteTraffic], failures: &[OperationFailure]) -> String {
-        self.to_table_with_costs(sites, failures, &RunCosts::default())
-    }
-
-    /// The same, with the kinds of messages that took the most bytes.
+    /// The same, with the bytes between sites, the reasons why operations failed, and the kinds of messages that took
+    /// the most bytes.
     pub fn to_table_with_costs(
         &self,
         sites: &[SiteTraffic],

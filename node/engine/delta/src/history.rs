@@ -76,13 +76,8 @@ impl DeltaLog {
         Ok(Some(snapshot))
     }
 
-    /// The versions that the log still has, newest first.
-    pub async fn history(&self) -> Result<Vec<HistoryEntry>> {
-        self.recent_history(usize::MAX).await
-    }
-
-    /// Like [`DeltaLog::history`], and reads no more than `limit` versions.
-    pub async fn recent_history(&self, limit: usize) -> Result<Vec<HistoryEntry>> {
+    /// The versions that the log still has, newest first, and at most `limit`.
+    pub async fn history(&self, limit: usize) -> Result<Vec<HistoryEntry>> {
         let tail = self.list_tail().await?;
         let (mut entries, mut history) = (self.read_backward(&tail).take(limit), Vec::new());
         while let Some(entry) = entries.try_next().await? {

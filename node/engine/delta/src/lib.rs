@@ -105,7 +105,7 @@ pub use rules::ColumnRules;
 pub use schema::{storable_type, type_kept_as_text};
 pub use settings::{DROP_RETENTION, FILE_RETENTION, Upkeep, checked_properties};
 pub use snapshot::Snapshot;
-pub use statistics::{file_statistics, statistics_of_columns};
+pub use statistics::file_statistics;
 pub use stream_source::{BatchLimit, DeltaPosition, DeltaSlice, RemovalPolicy};
 pub use transaction::{Isolation, PartitionTest, PartitionValues, Transaction};
 pub use trash::{DroppedTable, Trash};

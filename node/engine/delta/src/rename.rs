@@ -33,17 +33,12 @@ struct Rename {
 
 impl DeltaLog {
     /// Moves the table that `snapshot` is a version of, with all that was committed since, into a folder of the same
-    /// store. Returns the version that records it.
+    /// store. Returns the version that records it. That version also commits `changes`, so both happen or neither.
     ///
     /// # Errors
     /// After an [unknown outcome](Error::unknown_outcome) or an error that is retried, [`DeltaLog::finish_drop`] of
     /// either folder ends the rename. After any other the table has its old name.
-    pub async fn rename(&self, snapshot: &Snapshot, to: &Self, id: &str) -> Result<u64> {
-        self.rename_with(snapshot, to, id, None).await
-    }
-
-    /// Like [`DeltaLog::rename`]. The same version commits `changes` of the snapshot, so both happen or neither.
-    pub async fn rename_with(
+    pub async fn rename(
         &self,
         snapshot: &Snapshot,
         to: &Self,

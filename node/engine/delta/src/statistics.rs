@@ -29,12 +29,8 @@ enum BoundSide {
 /// Delta's statistics, as JSON, of a file with the columns of `schema`.
 ///
 /// Bounds are true or absent: times are rounded outwards, and a column with NaN has none.
-pub fn file_statistics(footer: &ParquetMetaData, schema: &Schema) -> String {
-    statistics_of_columns(footer, schema, None)
-}
-
-/// Like [`file_statistics`], for the columns at these positions if any are given.
-pub fn statistics_of_columns(footer: &ParquetMetaData, schema: &Schema, chosen: Option<&[usize]>) -> String {
+/// With `chosen`, only the columns at those positions have statistics.
+pub fn file_statistics(footer: &ParquetMetaData, schema: &Schema, chosen: Option<&[usize]>) -> String {
     let (groups, file) = (footer.row_groups(), footer.file_metadata());
     let (mut minimums, mut maximums, mut null_counts) = (Vec::new(), Vec::new(), Vec::new());
     let fields = schema

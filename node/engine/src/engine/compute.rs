@@ -85,11 +85,7 @@ impl Compute for Engine {
         self.spawn(async move { plan_delivery(&worker.planner, delivery, MissingTable::Create, &planning).await })
     }
 
-    fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
-        self.plan_program_with(job, ProgramOptions::default(), planning)
-    }
-
-    fn plan_program_with(
+    fn plan_program(
         &self,
         job: Arc<ProgramJob>,
         options: ProgramOptions,

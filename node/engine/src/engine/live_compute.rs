@@ -91,9 +91,16 @@ impl LiveCompute for Engine {
         name: &ObjectName,
         source: Arc<Live>,
         up_to: u64,
+        known: Option<KnownRows>,
         io: Arc<dyn StepIo>,
     ) -> BoxStream<'static, Result<Rows>> {
-        self.send_deletions(name, source, (up_to, None), io)
+        let (worker, name, (to, appends)) =
+            (Arc::clone(&self.worker), name.clone(), futures::channel::mpsc::channel(0));
+        let sent = self.spawn(async move {
+            let known = known.as_ref().map(KnownRows::get).transpose()?;
+            live::send_deletions(&worker, name.as_str(), &source, (up_to, known), &*io, to).await
+        });
+        appends.map(Ok).chain(sent.into_stream().filter_map(|sent| async { sent.err().map(Err) })).boxed()
     }
 
     fn known_rows(
@@ -113,16 +120,6 @@ impl LiveCompute for Engine {
         self.spawn(async move { known.get::<live::KnownRows>()?.differences(changes) })
     }
 
-    fn unconfirmed_deletions(
-        &self,
-        name: &ObjectName,
-        source: Arc<Live>,
-        (up_to, known): (u64, &KnownRows),
-        io: Arc<dyn StepIo>,
-    ) -> BoxStream<'static, Result<Rows>> {
-        self.send_deletions(name, source, (up_to, Some(known.clone())), io)
-    }
-
     fn clean(&self, cleaning: Cleaning, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Vec<Option<Block>>>> {
         let worker = Arc::clone(&self.worker);
         self.spawn(async move { Box::pin(live::clean(&worker, &cleaning, io.as_ref())).await })
@@ -131,23 +128,5 @@ impl LiveCompute for Engine {
     fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>> {
         let worker = Arc::clone(&self.worker);
         self.spawn(async move { Box::pin(live::merge(&worker, &merge, io.as_ref())).await })
-    }
-}
-
-impl Engine {
-    fn send_deletions(
-        &self,
-        name: &ObjectName,
-        source: Arc<Live>,
-        (up_to, known): (u64, Option<KnownRows>),
-        io: Arc<dyn StepIo>,
-    ) -> BoxStream<'static, Result<Rows>> {
-        let (worker, name, (to, appends)) =
-            (Arc::clone(&self.worker), name.clone(), futures::channel::mpsc::channel(0));
-        let sent = self.spawn(async move {
-            let known = known.as_ref().map(KnownRows::get).transpose()?;
-            live::send_deletions(&worker, name.as_str(), &source, (up_to, known), &*io, to).await
-        });
-        appends.map(Ok).chain(sent.into_stream().filter_map(|sent| async { sent.err().map(Err) })).boxed()
     }
 }

@@ -25,12 +25,8 @@ impl CatalogChange {
     pub(crate) const FRONT_END: &str = "catalog";
 
     /// Returns the source of the job that makes the change.
-    pub fn to_source(&self) -> Result<QuerySource> {
-        self.to_source_with_purge(false)
-    }
-
-    /// Like [`CatalogChange::to_source`]. If it `purges`, a dropped table is deleted at once and cannot be undropped.
-    pub fn to_source_with_purge(&self, purges: bool) -> Result<QuerySource> {
+    /// If it `purges`, a dropped table is deleted at once and cannot be undropped.
+    pub fn to_source(&self, purges: bool) -> Result<QuerySource> {
         Ok(QuerySource { front_end: Self::FRONT_END.into(), bytes: wire::encode(&(self, purges))? })
     }
 }

@@ -9,7 +9,7 @@ use super::request::{StatementRequest, batch};
 
 pub(super) async fn plan(request: &StatementRequest<'_>, limit: Option<u64>) -> Result<JobPlan> {
     let limit = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
-    let commits = request.catalog.table(request.name).await?.log.recent_history(limit).await?;
+    let commits = request.catalog.table(request.name).await?.log.history(limit).await?;
     let commits = || commits.iter();
     let times = TimestampMillisecondArray::from_iter_values(commits().map(|commit| commit.timestamp_ms));
     request.answer(&batch([

@@ -46,7 +46,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
         CatalogEntry::Table(_) if is_private => catalog.rename_privately(&from.folder, &entry, &to.folder).await?,
         CatalogEntry::Table(table) => {
             check_unused(catalog, from).await?;
-            let version = table.log.rename(&table.snapshot, &catalog.log(&to.folder)?, &request.id).await?;
+            let version = table.log.rename(&table.snapshot, &catalog.log(&to.folder)?, &request.id, None).await?;
             return target.summary(Some(version));
         }
         CatalogEntry::View(view, file) if is_private => {

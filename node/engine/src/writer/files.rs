@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::decode_schema;
 use shoal_delta::{
-    CHANGE_DATA_FOLDER, NewFile, partition_folder, partition_value, plain_partition_value, statistics_of_columns,
+    CHANGE_DATA_FOLDER, NewFile, file_statistics, partition_folder, partition_value, plain_partition_value,
 };
 use shoal_exec::programs::ProgramRunner;
 use shoal_formats::hive::FolderEscapes;
@@ -363,7 +363,7 @@ impl<'a> FileWriter<'a> {
         let content = stored.join_unwind().await.unwrap_or(Err(Error::Cancelled)).map_err(external)?;
         let footer = footer.filter(|_| self.has_log() && !self.is_change_data);
         let indexed = self.layout.tuning.indexed_columns.as_deref();
-        let statistics = footer.map(|footer| statistics_of_columns(&footer, &schema, indexed)).unwrap_or_default();
+        let statistics = footer.map(|footer| file_statistics(&footer, &schema, indexed)).unwrap_or_default();
         let partition_values = self.partition_names().into_iter().zip(partition_values).collect();
         let file = NewFile { path, bytes: content.bytes, partition_values, statistics };
         self.finished.push(WrittenFile { file, rows, content });

@@ -39,4 +39,4 @@ mod skipped_text;
 mod unsupported;
 mod verification;
 
-pub use service::{router, router_for_hosts};
+pub use service::router;

@@ -34,12 +34,8 @@ struct Endpoint {
 }
 
 /// The S3 endpoint of a peer. Every operation needs a key of the mesh.
-pub fn router(peer: Peer) -> Router {
-    router_for_hosts(peer, &[])
-}
-
-/// Like [`router`]. A bucket may stand before one of these host names, as it may before `localhost`.
-pub fn router_for_hosts(peer: Peer, hosts: &[String]) -> Router {
+/// A bucket may stand before one of the names in `hosts`.
+pub fn router(peer: Peer, hosts: &[String]) -> Router {
     let (keys, hosts) = (Keys(peer), Hosts::new(hosts));
     let mut service = builder(&keys, &hosts);
     service.set_route(HeaderRewrite(builder(&keys, &hosts).build()));

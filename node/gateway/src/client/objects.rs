@@ -35,23 +35,10 @@ impl Client {
         conditional: impl Into<ConditionalWrite>,
         body: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
     ) -> Result<StoredView> {
-        self.put_read_as(name, options, None, conditional, body).await
-    }
-
-    /// Like [`Client::put`], with the options by which queries read the object as
-    /// a table, written as in SQL: `delim => ';', header => false`.
-    pub async fn put_read_as(
-        &self,
-        name: &ObjectName,
-        options: impl Into<ContentOptions>,
-        reading: Option<&str>,
-        conditional: impl Into<ConditionalWrite>,
-        body: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
-    ) -> Result<StoredView> {
-        let ContentOptions { format, md5 } = options.into();
+        let ContentOptions { format, md5, reading } = options.into();
         let mut url = self.object_url("objects", name);
         if let Some(reading) = reading {
-            url.query_pairs_mut().append_pair("read", reading);
+            url.query_pairs_mut().append_pair("read", &reading);
         }
         let mut request = self.request(Method::PUT, url);
         request = match md5 {

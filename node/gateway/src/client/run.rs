@@ -18,25 +18,6 @@ impl Client {
     pub async fn run(
         &self,
         request: &RunRequest,
-        files: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
-    ) -> Result<Rows> {
-        self.run_with(request, &RunOptions::default(), files).await
-    }
-
-    /// Like [`Client::run`], with further options.
-    pub async fn run_with(
-        &self,
-        request: &RunRequest,
-        options: &RunOptions,
-        files: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
-    ) -> Result<Rows> {
-        self.submit_run(request, options, &JobOptions::default(), files).await
-    }
-
-    /// Like [`Client::run_with`], with the options of [`Client::submit_sql`].
-    pub async fn submit_run(
-        &self,
-        request: &RunRequest,
         options: &RunOptions,
         job_options: &JobOptions,
         files: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,

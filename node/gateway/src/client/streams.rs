@@ -15,22 +15,12 @@ use crate::{APPEND_ID_HEADER, FORMAT_HEADER};
 
 impl Client {
     /// All sources, materialized views and sinks, by name.
-    pub async fn streams(&self) -> Result<Vec<StreamView>> {
+    pub async fn streams(&self) -> Result<Vec<OwnedStreamView>> {
         self.fetch(Method::GET, self.url(&["streams"])).await
     }
 
     /// The state of one of them. `NotFound` if the name is an object, or nothing.
-    pub async fn stream(&self, name: &ObjectName) -> Result<StreamView> {
-        self.fetch(Method::GET, self.object_url("streams", name)).await
-    }
-
-    /// Like [`Client::streams`], each with the key that it works for.
-    pub async fn streams_with_owners(&self) -> Result<Vec<OwnedStreamView>> {
-        self.fetch(Method::GET, self.url(&["streams"])).await
-    }
-
-    /// Like [`Client::stream`], with the key that it works for.
-    pub async fn stream_with_owner(&self, name: &ObjectName) -> Result<OwnedStreamView> {
+    pub async fn stream(&self, name: &ObjectName) -> Result<OwnedStreamView> {
         self.fetch(Method::GET, self.object_url("streams", name)).await
     }
 

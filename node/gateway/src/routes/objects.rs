@@ -159,11 +159,8 @@ async fn put_object(
     whole(headers)?;
     table_guard::check_write(peer, &name, headers).await?;
     let conditional = condition::of_write(headers)?;
-    let options = ContentOptions { format: format_of(headers)?, md5: condition::md5(headers)? };
-    let PutOutcome { manifest, there_bytes } = match reading {
-        None => peer.put(name.clone(), options, conditional, body).await?,
-        Some(reading) => peer.put_read_as(name.clone(), options, reading, conditional, body).await?,
-    };
+    let options = ContentOptions { format: format_of(headers)?, md5: condition::md5(headers)?, reading };
+    let PutOutcome { manifest, there_bytes } = peer.put(name.clone(), options, conditional, body).await?;
     Ok(StoredView { object: ObjectView::new(&name, &manifest), there_bytes })
 }
 

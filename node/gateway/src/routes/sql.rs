@@ -117,8 +117,8 @@ pub(super) async fn submit(
     options: JobOptions,
     files: Vec<UnpublishedObject>,
 ) -> Result<Response, ErrorReply> {
-    let (answer, is_repeated) = peer.submit_or_join(work, options, files).await?;
-    let repeated = is_repeated.then_some([(REPEATED_HEADER, "true")]);
+    let answer = peer.submit(work, options, files).await?;
+    let repeated = answer.is_repeated.then_some([(REPEATED_HEADER, "true")]);
     if !options.is_detached {
         return Ok((repeated, respond(headers, answer).await?).into_response());
     }

@@ -160,12 +160,8 @@ impl<T: Send + 'static> OnRemoteThreads<T> {
 }
 
 impl RecordReader for OnRemoteThreads<Box<dyn RecordReader>> {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetch>> {
         self.run(|reader| reader.fetch()).boxed()
-    }
-
-    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
-        self.run(|reader| reader.fetch_whole()).boxed()
     }
 
     fn acknowledge(&mut self) -> BoxFuture<'_, Result<()>> {

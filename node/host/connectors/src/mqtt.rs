@@ -249,11 +249,7 @@ struct MqttReader {
 }
 
 impl RecordReader for MqttReader {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
-        async { Ok(self.fetch_whole().await?.partitions) }.boxed()
-    }
-
-    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetch>> {
         async move {
             let mut waiting = Vec::new();
             let received = timeout(FETCH_WAIT, self.messages.recv_many(&mut waiting, UNACKNOWLEDGED_MAX.into())).await;

@@ -135,7 +135,7 @@ struct RegistryReader {
 
 impl RegistryReader {
     async fn fetch_with_schemas(&mut self) -> Result<Fetch> {
-        let mut fetch = self.records.fetch_whole().await?;
+        let mut fetch = self.records.fetch().await?;
         let id_of = |bytes: &[u8]| WriterSchema::split_id(bytes).map(|(id, _)| id);
         let mut ids = Vec::new();
         for (record, envelope) in fetch.partitions.iter().flat_map(|it| &it.records).zip(&fetch.envelopes) {
@@ -173,11 +173,7 @@ impl RegistryReader {
 }
 
 impl RecordReader for RegistryReader {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
-        self.records.fetch()
-    }
-
-    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetch>> {
         self.fetch_with_schemas().boxed()
     }
 

@@ -57,12 +57,8 @@ pub(crate) struct Machine {
 impl LocalPrograms {
     /// Programs that run below `dir`, which is this peer's alone and is emptied. What
     /// an earlier process of the peer has left there is ended.
-    pub fn new(dir: &Path) -> Result<Self> {
-        Self::with_offer(dir, ProgramOffer::default())
-    }
-
-    /// Like [`LocalPrograms::new`], with GPUs, memory and labels for programs that ask for them.
-    pub fn with_offer(dir: &Path, offer: ProgramOffer) -> Result<Self> {
+    /// `offer` has the GPUs, memory and labels for programs that ask for them.
+    pub fn new(dir: &Path, offer: ProgramOffer) -> Result<Self> {
         let failed = |error: std::io::Error| {
             let hint =
                 "programs run in there; make room for it, or start without programs: shoal up --forget allow-exec";
@@ -179,15 +175,6 @@ impl ProgramsState {
 }
 
 impl Programs for LocalPrograms {
-    fn run(&self, program: Program, io: Arc<dyn TaskIo>, input: ByteStream) -> ByteStream {
-        let output = self.launch(Launch::new(program), io, input).try_filter_map(async |event| match event {
-            ProgramEvent::Output(bytes) => Ok(Some(bytes)),
-            ProgramEvent::Ended { failure: Some(failure), .. } => Err(failure),
-            ProgramEvent::Ended { failure: None, .. } | ProgramEvent::File { .. } => Ok(None),
-        });
-        output.boxed()
-    }
-
     fn launch(
         &self,
         mut launch: Launch,
@@ -209,17 +196,6 @@ impl Programs for LocalPrograms {
     }
 
     fn ask(
-        &self,
-        program: Program,
-        is_fresh: bool,
-        io: Arc<dyn TaskIo>,
-        input: ByteStream,
-        is_whole: AnswerEnd,
-    ) -> ByteStream {
-        self.ask_with(program, ProgramNeeds::default(), is_fresh, io, input, is_whole)
-    }
-
-    fn ask_with(
         &self,
         mut program: Program,
         needs: ProgramNeeds,

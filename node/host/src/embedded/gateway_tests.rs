@@ -8,9 +8,9 @@ use reqwest::StatusCode;
 use reqwest::header::{CONTENT_RANGE, ETAG, IF_NONE_MATCH, RANGE};
 use shoal_engine::read_frames;
 use shoal_gateway::view::JobStateView;
-use shoal_gateway::{Client, ClientError, Gateway, Serving, SqlUpdate};
+use shoal_gateway::{Api, Client, ClientError, Gateway, Serving, SqlUpdate};
 use shoal_runtime::{ContentMd5, ContentOptions, CopyVersion, PutCondition};
-use shoal_types::{Error, Etag, Format, ObjectName, Query, RequestId, Result};
+use shoal_types::{Error, Etag, Format, JobOptions, ObjectName, Query, RequestId, Result};
 
 use super::Embedded;
 
@@ -24,7 +24,7 @@ async fn serve() -> Served {
     let embedded = Embedded::start().await.unwrap();
     let gateway = Gateway::bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let client = Client::new(&gateway.address().to_string()).unwrap();
-    let serving = gateway.serve(embedded.running.peer.clone());
+    let serving = gateway.serve(&Api::default(), embedded.running.peer.clone());
     Served { client, serving, _embedded: embedded }
 }
 
@@ -55,7 +55,7 @@ async fn an_md5_is_kept_where_asked_for_and_checked_where_expected() {
     let put = async |name: &str, md5| {
         // Several pieces, and more than is hashed where it comes up.
         let body = stream::iter(vec![Ok(Bytes::from(vec![7; 40_000])); 3]);
-        let options = ContentOptions { format: None, md5 };
+        let options = ContentOptions { format: None, md5, reading: None };
         served.client.put(&name.parse().unwrap(), options, &PutCondition::Always, body).await.map(|put| put.object.md5)
     };
     // As md5sum has it.
@@ -279,7 +279,7 @@ async fn names_are_listed_page_by_page_in_byte_order() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_querys_answer_comes_with_its_events_and_its_summary() {
     let served = serve().await;
-    let mut rows = served.client.sql(&Query::new("SELECT 1 + 1 AS two")).await.unwrap();
+    let mut rows = served.client.sql(&Query::new("SELECT 1 + 1 AS two"), &JobOptions::default()).await.unwrap();
     let (mut frames, mut summary) = (Vec::new(), None);
     while let Some(update) = rows.next().await.unwrap() {
         match update {
@@ -293,7 +293,7 @@ async fn a_querys_answer_comes_with_its_events_and_its_summary() {
     let summary = summary.unwrap();
     assert_eq!((summary.state, summary.rows, summary.id.as_str()), (JobStateView::Done, Some(1), rows.job()));
     assert_eq!(served.client.job(&summary.id).await.unwrap().fingerprint, summary.fingerprint);
-    assert!(served.client.jobs().await.unwrap().iter().all(|job| job.events.is_empty()));
+    assert!(served.client.jobs().await.unwrap().iter().all(|listed| listed.job.events.is_empty()));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -308,7 +308,7 @@ async fn parameters_come_apart_from_the_text() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wrong_query_is_the_users_error_and_stays_typed() {
     let served = serve().await;
-    let outcome = match served.client.sql(&Query::new("SELEC 1")).await {
+    let outcome = match served.client.sql(&Query::new("SELEC 1"), &JobOptions::default()).await {
         Ok(mut rows) => loop {
             match rows.next().await {
                 Ok(Some(_)) => {}
@@ -327,7 +327,7 @@ async fn a_client_that_goes_away_cancels_its_query() {
     // Hours of work, if it were let.
     let endless =
         "SELECT count(*) FROM generate_series(1, 10000000) a(x), generate_series(1, 10000000) b(y) WHERE x * y % 7 = 3";
-    let rows = served.client.sql(&Query::new(endless)).await.unwrap();
+    let rows = served.client.sql(&Query::new(endless), &JobOptions::default()).await.unwrap();
     let job = rows.job().to_owned();
     tokio::time::sleep(Duration::from_millis(200)).await;
     assert!(!served.client.job(&job).await.unwrap().state.is_final());

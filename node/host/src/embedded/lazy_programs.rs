@@ -9,7 +9,7 @@ use shoal_ports::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs
 use shoal_programs::{ProgramOffer, end_programs};
 use shoal_types::{Fitness, JobId, ProgramLog, ProgramNeeds, Result};
 
-use crate::start::programs_with;
+use crate::start::programs;
 
 /// The user's own programs, on the user's own machine.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl LazyPrograms {
     }
 
     fn get(&self) -> &Result<Arc<dyn Programs>> {
-        self.programs.get_or_init(|| programs_with(&self.dir, ProgramOffer::of_user(self.memory_bytes)))
+        self.programs.get_or_init(|| programs(&self.dir, ProgramOffer::of_user(self.memory_bytes)))
     }
 
     fn start<T: Send + 'static>(
@@ -47,10 +47,6 @@ impl LazyPrograms {
 }
 
 impl Programs for LazyPrograms {
-    fn run(&self, program: Program, io: Arc<dyn TaskIo>, input: ByteStream) -> ByteStream {
-        self.start(|programs| programs.run(program, io, input))
-    }
-
     fn launch(
         &self,
         launch: Launch,
@@ -63,24 +59,13 @@ impl Programs for LazyPrograms {
     fn ask(
         &self,
         program: Program,
-        is_fresh: bool,
-        io: Arc<dyn TaskIo>,
-        input: ByteStream,
-        is_whole: AnswerEnd,
-    ) -> ByteStream {
-        self.start(|programs| programs.ask(program, is_fresh, io, input, is_whole))
-    }
-
-    fn ask_with(
-        &self,
-        program: Program,
         needs: ProgramNeeds,
         is_fresh: bool,
         io: Arc<dyn TaskIo>,
         input: ByteStream,
         is_whole: AnswerEnd,
     ) -> ByteStream {
-        self.start(|programs| programs.ask_with(program, needs, is_fresh, io, input, is_whole))
+        self.start(|programs| programs.ask(program, needs, is_fresh, io, input, is_whole))
     }
 
     fn fitness(&self, needs: ProgramNeeds, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Fitness> {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use shoal_engine::read_frames;
 use shoal_runtime::{Answer, ContentOptions, CopyVersion, PutCondition, Update};
-use shoal_types::{Error, Format, ObjectName, Query, QuerySource, RequestId, Result};
+use shoal_types::{Error, Format, JobOptions, JobWork, ObjectName, Query, QuerySource, RequestId, Result};
 
 use super::Embedded;
 
@@ -85,8 +85,10 @@ async fn a_csv_that_becomes_a_tsv_is_read_as_a_whole() {
 async fn a_job_of_a_named_front_end_is_planned_again_when_its_data_refutes_the_schema() {
     let mesh = Embedded::of_objects().await;
     mesh.put("b/t.csv", format!("x\n{}0.5\n{0}", "1\n".repeat(400_000))).await;
-    let run =
-        async |source| Embedded::shape(mesh.running.peer.query_source(source, Query::TASK_MEMORY_BYTES).await?).await;
+    let run = async |source| {
+        let work = JobWork::Source { source, query: Query::new("a source") };
+        Embedded::shape(mesh.running.peer.submit(work, JobOptions::default(), Vec::new()).await?).await
+    };
     assert_eq!(run(QuerySource::sql("SELECT DISTINCT x FROM 'b/t.csv'")).await.unwrap(), (2, 1));
     let unknown = run(QuerySource { front_end: "other".into(), bytes: Bytes::new() }).await;
     assert!(matches!(&unknown, Err(Error::Invalid { what, .. }) if what.contains("front end 'other'")), "{unknown:?}");

@@ -18,7 +18,7 @@ use std::time::Duration;
 use shoal_mesh::Mesh;
 use shoal_mesh::host::{self, DiskOptions, MeshParts, Network, OsRng, PeerParts, PeerStore, StartedPeer, SystemPorts};
 use shoal_messages::{Capabilities, Executable, ExecutablePlatform, Shipment, WorkerLimits};
-use shoal_programs::LocalPrograms;
+use shoal_programs::{LocalPrograms, ProgramOffer};
 use shoal_runtime::{PackedShipment, remembered_secrets};
 use shoal_types::{ChunkId, Error, PeerInfo, RoleChange, SecretText};
 use tempfile::TempDir;
@@ -50,7 +50,7 @@ impl Fixture {
     /// `prelude` is shell code that runs before each worker.
     async fn start_with(prelude: &str, limits: WorkerLimits) -> Self {
         let dir = tempfile::Builder::new().prefix("it's a peer").tempdir().unwrap();
-        let programs = LocalPrograms::new(&dir.path().join("programs")).unwrap();
+        let programs = LocalPrograms::new(&dir.path().join("programs"), ProgramOffer::default()).unwrap();
         let (host, _) =
             start_peer(&dir.path().join("host"), Some(programs.clone()), Capabilities::stock(), Vec::new()).await;
         let packed = pack(prelude, limits);

@@ -187,7 +187,7 @@ async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts
     config.secrets = secrets;
     (config.join, config.form) = (join, form);
     let started = async {
-        let peer = Peer::start_with(capabilities, config, ports, inbound).await?;
+        let peer = Peer::start(capabilities, config, ports, inbound).await?;
         peer.await_witnesses().await.map(|()| peer)
     };
     match started.await {

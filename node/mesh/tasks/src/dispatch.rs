@@ -86,17 +86,13 @@ impl Compute for DispatchingCompute {
         self.engine.plan_delivery(delivery, planning)
     }
 
-    fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
-        self.engine.plan_program(job, planning)
-    }
-
-    fn plan_program_with(
+    fn plan_program(
         &self,
         job: Arc<ProgramJob>,
         options: ProgramOptions,
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
-        self.engine.plan_program_with(job, options, planning)
+        self.engine.plan_program(job, options, planning)
     }
 
     fn is_write(&self, source: &QuerySource) -> bool {

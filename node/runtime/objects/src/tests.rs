@@ -118,7 +118,7 @@ pub(crate) async fn alone_with(replace: impl FnOnce(Ports) -> Ports) -> Arc<Serv
     call!(manager, LayoutMsg::Start).unwrap().unwrap();
     let body = stream::iter([Ok(Bytes::from("text"))]).boxed();
     let name = "a/b".parse().unwrap();
-    services.objects.put(name, Format::Bytes.into(), None, PutCondition::Always.into(), body).await.unwrap();
+    services.objects.put(name, Format::Bytes.into(), PutCondition::Always.into(), body).await.unwrap();
     services
 }
 

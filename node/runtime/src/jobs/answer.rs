@@ -31,6 +31,8 @@ pub enum Update {
 /// A query that runs. Dropping `updates` cancels it, unless it is detached or only followed.
 pub struct Answer {
     pub job: JobId,
+    /// Whether the request had a job already, so that nothing was started.
+    pub is_repeated: bool,
     pub updates: BoxStream<'static, Result<Update>>,
 }
 

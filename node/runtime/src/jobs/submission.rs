@@ -43,7 +43,7 @@ pub(crate) enum Admission {
 }
 
 impl Jobs {
-    /// Starts a job here, unless its request has one, which the flag tells. `files` are kept for as long as it runs here.
+    /// Starts a job here, unless its request has one. `files` are kept for as long as it runs here.
     pub(crate) fn submit(
         self: &Arc<Self>,
         caller: Caller,
@@ -51,7 +51,7 @@ impl Jobs {
         options: JobOptions,
         terms: Arc<JobTerms>,
         files: Vec<UnpublishedObject>,
-    ) -> ServiceFuture<'_, Result<(Answer, bool)>> {
+    ) -> ServiceFuture<'_, Result<Answer>> {
         self.submit_by(Admission::IfRoom, caller, work, options, terms, files)
     }
 
@@ -63,7 +63,7 @@ impl Jobs {
         mut options: JobOptions,
         terms: Arc<JobTerms>,
         files: Vec<UnpublishedObject>,
-    ) -> ServiceFuture<'_, Result<(Answer, bool)>> {
+    ) -> ServiceFuture<'_, Result<Answer>> {
         Box::pin(async move {
             if options.is_detached && !self.keeps_records() {
                 let what = "a detached job needs a mesh: here the job would end with this process";
@@ -86,7 +86,7 @@ impl Jobs {
                 && self.can_answer(&earlier)
                 && check_verified(&earlier, &record).is_ok()
             {
-                return Ok((self.join(earlier.job, &record), true));
+                return Ok(Answer { is_repeated: true, ..self.join(earlier.job, &record) });
             }
             if admission != Admission::Always {
                 self.check_room()?;
@@ -103,7 +103,7 @@ impl Jobs {
                     let may_repeat = record.work().is_some_and(|work| !matches!(**work, JobWork::Program { .. }));
                     let runs_again = earlier.is_unsettled() || is_tried_again(&earlier, &options);
                     if !runs_again || !may_repeat || earlier.job == record.job {
-                        return Ok((self.join(earlier.job, &record), true));
+                        return Ok(Answer { is_repeated: true, ..self.join(earlier.job, &record) });
                     }
                     if earlier.is_unsettled() {
                         (record.repeats, record.epoch) = (Some(earlier.first_run()), earlier.epoch + 1);
@@ -118,7 +118,7 @@ impl Jobs {
                 }
             }
             let start = CoordinatorArgs { jobs: self.clone(), record, writer, origin: JobOrigin::Client, files };
-            Ok((self.start_followed(start)?, false))
+            self.start_followed(start)
         })
     }
 
@@ -362,7 +362,7 @@ fn check_verified(earlier: &JobRecord, request: &JobRecord) -> Result<()> {
 }
 
 fn detached(job: JobId) -> Answer {
-    Answer { job, updates: stream::empty().boxed() }
+    Answer { job, is_repeated: false, updates: stream::empty().boxed() }
 }
 
 /// The hash of what a request asks for, and of its key. Files count by their content, not by when they were sent.

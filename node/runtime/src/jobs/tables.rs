@@ -187,7 +187,7 @@ impl Planning for Tables {
                 Lookup::Miss(claim) => claim,
             };
             let bound = jobs.config.bounds.subquery_bytes;
-            let jobs::answer::Answer { job, mut updates } = jobs.submit_subquery(plan, query, &whole)?;
+            let jobs::answer::Answer { job, mut updates, .. } = jobs.submit_subquery(plan, query, &whole)?;
             let (mut frames, mut bytes) = (Vec::new(), 0);
             while let Some(update) = updates.next().await {
                 if let crate::jobs::answer::Update::Frame(frame) = update? {

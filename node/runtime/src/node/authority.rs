@@ -17,7 +17,7 @@ impl Services {
         let (None, Some(proposal)) = (&stored, proposal) else { return Ok(stored) };
         let body = stream::iter([Ok(Bytes::copy_from_slice(proposal.reveal().as_bytes()))]).boxed();
         let name = ObjectName::system(KEY)?;
-        match self.objects.put(name, ContentOptions::default(), None, PutCondition::IfAbsent.into(), body).await {
+        match self.objects.put(name, ContentOptions::default(), PutCondition::IfAbsent.into(), body).await {
             Ok(_) | Err(Error::Conflict { .. }) => self.read_authority().await,
             Err(error) => Err(error),
         }

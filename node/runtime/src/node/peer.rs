@@ -60,13 +60,8 @@ pub struct Peer {
 
 impl Peer {
     /// Starts a peer's actors over its ports. `inbound` is the transport's.
-    pub async fn start(config: PeerConfig, ports: Ports, inbound: mpsc::Receiver<Inbound>) -> Result<Peer> {
-        Self::start_with(Capabilities::stock(), config, ports, inbound).await
-    }
-
-    /// Starts a peer with other capabilities than an engine. Its version must be [theirs](Capabilities::version).
-    #[doc(hidden)]
-    pub async fn start_with(
+    /// The version in `config` must be [that of the capabilities](Capabilities::version).
+    pub async fn start(
         capabilities: Capabilities,
         config: PeerConfig,
         ports: Ports,

@@ -97,8 +97,7 @@ impl KeptResults {
             }
             return Ok(());
         }
-        let put =
-            self.objects.put(name_of(key)?, Format::Bytes.into(), None, PutCondition::Always.into(), body).await?;
+        let put = self.objects.put(name_of(key)?, Format::Bytes.into(), PutCondition::Always.into(), body).await?;
         let (bytes, budget) = (put.manifest.bytes, self.result_budget().await?);
         if self.is_result_sweep_due(bytes, budget) {
             let results = self.clone();

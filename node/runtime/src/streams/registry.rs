@@ -216,13 +216,8 @@ impl Streams {
     /// keeper that removes an earlier marker cannot take this one.
     pub(super) async fn mark(&self, name: &ObjectName) -> Result<()> {
         let body = stream::iter([Ok(Bytes::from(self.random().to_string()))]).boxed();
-        let put = self.objects.put(
-            marker_of(name)?,
-            ContentOptions::from(Format::Bytes),
-            None,
-            PutCondition::Always.into(),
-            body,
-        );
+        let put =
+            self.objects.put(marker_of(name)?, ContentOptions::from(Format::Bytes), PutCondition::Always.into(), body);
         put.await.map(drop)
     }
 

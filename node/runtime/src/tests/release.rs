@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use shoal_messages::OrdersHeader;
+use shoal_messages::{Capabilities, OrdersHeader};
 use shoal_mocks::{Compute, Frames, Network, WAIT, ports};
 use shoal_ports::{Inbound, Ports, Reply};
 use shoal_types::{
@@ -33,7 +33,7 @@ impl Worker {
         network.has_fragment(&Bytes::from(WAIT));
         let compute = Arc::new(Compute::default());
         let ports = Ports { compute: compute.clone(), ..ports(network.clone()) };
-        let peer = Peer::start(config, ports, inbound).await.unwrap();
+        let peer = Peer::start(Capabilities::stock(), config, ports, inbound).await.unwrap();
         Self { _peer: peer, network, compute }
     }
 

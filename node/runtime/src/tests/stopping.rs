@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
+use shoal_messages::Capabilities;
 use shoal_mocks::{Network, Store, Tasks, ports};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::{Ports, Store as _};
@@ -26,7 +27,7 @@ async fn a_change_that_a_peer_stops_in_the_middle_of_is_in_doubt_where_it_may_be
         let (tasks, store) = (Arc::new(Tasks::default()), Arc::new(Store::default()));
         let network = Arc::new(Network::new(config.info.id, events));
         let ports = Ports { store: store.clone(), spawner: tasks.clone(), ..ports(network) };
-        let peer = Peer::start(config, ports, inbound).await.unwrap();
+        let peer = Peer::start(Capabilities::stock(), config, ports, inbound).await.unwrap();
         let name = ObjectName::new("a/b").unwrap();
         let put = |byte| {
             let (peer, name) = (peer.clone(), name.clone());

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use shoal_cluster::common::lock;
-use shoal_messages::OrdersHeader;
+use shoal_messages::{Capabilities, OrdersHeader};
 use shoal_mocks::{Compute, Frames, Network, PANIC, Tasks, WAIT, ports};
 use shoal_ports::{Clock, Inbound, Ports, Spawner, TaskHandle};
 use shoal_types::{Error, FragmentId, JobId, OutputId, PeerId, Query, StageId, TaskId, TaskSpec};
@@ -82,7 +82,7 @@ async fn a_loop_that_panics_restarts_with_backoff_and_shows_its_last_error_and_s
         let ports = ports(Arc::new(Network::new(config().info.id, events)));
         let clock = Arc::new(PanickingClock { real: ports.clock.clone(), victim, sleeps: Mutex::default() });
         let ports = Ports { clock: clock.clone(), spawner: Arc::new(NamingSpawner::default()), ..ports };
-        let peer = Peer::start(config(), ports, inbound).await.unwrap();
+        let peer = Peer::start(Capabilities::stock(), config(), ports, inbound).await.unwrap();
         peer.host_named_actors(None);
         let status = || peer.background_loops().into_iter().find(|status| status.name == victim).unwrap();
         until(victim, || status().panics == PANICS as u64 && status().failures_in_a_row == 0).await;
@@ -122,7 +122,7 @@ async fn a_task_that_panics_frees_its_slot() {
     let network = Arc::new(Network::new(config().info.id, events));
     let compute = Arc::new(Compute::default());
     let ports = Ports { compute: compute.clone(), ..ports(network.clone()) };
-    let _peer = Peer::start(config(), ports, inbound).await.unwrap();
+    let _peer = Peer::start(Capabilities::stock(), config(), ports, inbound).await.unwrap();
     let coordinator = PeerId::from_bytes([9; 32]);
     for (partition, fragment) in (0..).zip([PANIC, PANIC, WAIT, WAIT]) {
         network.has_fragment(&Bytes::from(fragment));

@@ -25,9 +25,8 @@ impl Transfers {
         let content = content.inspect_ok(move |piece| _ = read.fetch_add(piece.len() as u64, Relaxed)).boxed();
         let (bytes, to_version) = match &transfer.to {
             Location::Object(name) => {
-                let options = ContentOptions { format: None, md5: ContentMd5::Left };
-                let stored =
-                    self.objects.put(name.clone(), options, None, PutCondition::Always.into(), content).await?;
+                let options = ContentOptions { format: None, md5: ContentMd5::Left, reading: None };
+                let stored = self.objects.put(name.clone(), options, PutCondition::Always.into(), content).await?;
                 (stored.manifest.bytes, stored.manifest.etag.0)
             }
             Location::Url(url) => {

@@ -15,7 +15,7 @@ pub async fn start_mesh(options: &MeshOptions) -> Result<LocalMesh, Failure> {
 pub(crate) async fn start_mesh_with_faces(options: &MeshOptions, faces: &[&'static str]) -> Result<LocalMesh, Failure> {
     let fitting = options.memory_bytes.map(|bytes| slots(options.default_slots() as usize, bytes));
     let options = MeshOptions { slots: options.slots.or(fitting), ..options.clone() };
-    LocalMesh::start_with_faces(&options, faces, memory_bytes()).await
+    LocalMesh::start(&options, faces, memory_bytes()).await
 }
 
 /// Repeats a request while the mesh recovers from a death, for a minute at most.

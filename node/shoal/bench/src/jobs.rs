@@ -156,7 +156,7 @@ impl JobsArgs {
         let query = Query::new(sum_of_series(self.tasks.into(), 1));
         let mut rates = Vec::new();
         for _ in 0..EMPTY_RUNS {
-            let mut rows = client.sql(&query).await?;
+            let mut rows = client.sql(&query, &JobOptions::default()).await?;
             rows.next().await?;
             let planned = Instant::now();
             let tasks: u32 = summary(rows).await?.stages.iter().map(|stage| stage.tasks).sum();
@@ -206,7 +206,8 @@ impl LargeJob {
         let client = mesh.client(COORDINATOR)?;
         let members = client.status().await?.members;
         let rows_per_task = self.rows_per_task as f64 * job_seconds / self.time.as_secs_f64();
-        let mut rows = client.sql(&Query::new(sum_of_series(self.tasks, rows_per_task as u64))).await?;
+        let mut rows =
+            client.sql(&Query::new(sum_of_series(self.tasks, rows_per_task as u64)), &JobOptions::default()).await?;
         // Its first event says that it is planned.
         rows.next().await?;
         let started = Instant::now();
@@ -272,7 +273,7 @@ async fn small_queries(client: &Client, goes_on: impl Fn(usize) -> bool) -> Resu
 }
 
 async fn small_queries_beside(client: &Client, large: &Query) -> Result<Latency, Failure> {
-    let mut rows = client.sql(large).await?;
+    let mut rows = client.sql(large, &JobOptions::default()).await?;
     // Its first event says that it is planned.
     rows.next().await?;
     let is_over = AtomicBool::new(false);
@@ -287,7 +288,7 @@ async fn small_queries_beside(client: &Client, large: &Query) -> Result<Latency,
 /// Submits a job that runs without its client, and returns its id.
 async fn detach(mesh: &LocalMesh, query: &Query) -> Result<String, Failure> {
     let options = JobOptions { is_detached: true, ..JobOptions::default() };
-    Ok(mesh.client(COORDINATOR)?.submit_sql(query, &options).await?.job().to_owned())
+    Ok(mesh.client(COORDINATOR)?.sql(query, &options).await?.job().to_owned())
 }
 
 async fn result(mesh: &LocalMesh, job: &str) -> Result<JobView, Failure> {

@@ -13,7 +13,7 @@ use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_host::cores;
 use shoal_runtime::PutCondition;
-use shoal_types::{ObjectName, Query};
+use shoal_types::{JobOptions, ObjectName, Query};
 
 use self::postgres::{PsqlRuns, Server};
 use super::tpch::generate;
@@ -194,7 +194,7 @@ async fn put_table(mesh: &LocalMesh, name: &str, table: &Path) -> Result<Client,
 /// Runs a query and returns the time until its answer is complete.
 pub(super) async fn time_query(client: &Client, sql: String) -> Result<Duration, Failure> {
     let started = Instant::now();
-    let mut rows = client.sql(&Query::new(sql)).await?;
+    let mut rows = client.sql(&Query::new(sql), &JobOptions::default()).await?;
     let mut is_whole = false;
     while let Some(update) = rows.next().await? {
         is_whole |= matches!(update, SqlUpdate::Summary(_));

@@ -91,7 +91,7 @@ impl S3Args {
         let dir = tempfile::Builder::new().prefix("shoal-bench-").tempdir_in(&parent);
         let dir = dir.map_err(|error| Failure::file("make a directory in", &parent, &error))?;
         let options = MeshOptions { peers: 1, dir: Some(dir.path().join("shoal")), ..MeshOptions::default() };
-        let mesh = LocalMesh::start_with_faces(&options, &["s3"], memory_bytes()).await?;
+        let mesh = LocalMesh::start(&options, &["s3"], memory_bytes()).await?;
         let outcome = self.compare(&mesh, dir.path()).await;
         mesh.stop().await;
         let report = outcome?;

@@ -18,7 +18,7 @@ use shoal_engine::AnswerReader;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_host::cores;
 use shoal_runtime::PutCondition;
-use shoal_types::{Format, ObjectName, Query};
+use shoal_types::{Format, JobOptions, ObjectName, Query};
 use tokio::process::Command;
 
 use super::processes::peak_bytes;
@@ -169,7 +169,8 @@ fn write_lines(path: &Path, lines: u64) -> std::io::Result<()> {
 /// Sorts on the mesh and checks the rows as they arrive. Returns the seconds taken.
 async fn sort_on_mesh(client: &Client, task_memory: u64, lines: u64) -> Result<f64, Failure> {
     let started = Instant::now();
-    let mut rows = client.sql(&Query { task_memory_bytes: task_memory, ..Query::new(SQL) }).await?;
+    let mut rows =
+        client.sql(&Query { task_memory_bytes: task_memory, ..Query::new(SQL) }, &JobOptions::default()).await?;
     let (mut reader, mut count, mut last) = (AnswerReader::new(), 0, String::new());
     while let Some(update) = rows.next().await? {
         match update {

@@ -107,7 +107,7 @@ impl SparkArgs {
             return self.output.print(&rdds::measure(&self).await?, |times| rdds::print(times));
         }
         let options = self.mesh.mesh_options();
-        let mesh = LocalMesh::start_with_faces(&options, &["spark"], memory_bytes()).await?;
+        let mesh = LocalMesh::start(&options, &["spark"], memory_bytes()).await?;
         let outcome = self.measure(&mesh).await;
         mesh.stop().await;
         let mut report = outcome?;

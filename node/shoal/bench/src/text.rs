@@ -13,7 +13,7 @@ use shoal_engine::AnswerReader;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_host::cores;
 use shoal_runtime::PutCondition;
-use shoal_types::{Format, ObjectName, Query};
+use shoal_types::{Format, JobOptions, ObjectName, Query};
 
 use crate::bench_mesh::start_mesh;
 use crate::options::{OutputOptions, PeerOptions};
@@ -129,7 +129,7 @@ impl Report {
 
 /// Counts words on the mesh. Returns the numbers of distinct words and of all words.
 async fn count_on_mesh(client: &Client) -> Result<(usize, i64), Failure> {
-    let mut rows = client.sql(&Query::new(SQL)).await?;
+    let mut rows = client.sql(&Query::new(SQL), &JobOptions::default()).await?;
     let (mut reader, mut distinct, mut total) = (AnswerReader::new(), 0, 0);
     while let Some(update) = rows.next().await? {
         match update {

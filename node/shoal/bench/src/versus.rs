@@ -14,7 +14,7 @@ use shoal_gateway::view::JobView;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_host::cores;
 use shoal_runtime::PutCondition;
-use shoal_types::{ObjectName, Query};
+use shoal_types::{JobOptions, ObjectName, Query};
 
 pub(super) use self::baseline::{BaselineEngine, Versus};
 pub(super) use self::python::{HINT, PythonEngine};
@@ -145,7 +145,7 @@ pub(super) async fn query_on_mesh(client: &Client, sql: &str) -> Result<(Vec<Rec
 }
 
 pub(super) async fn rows_and_job(client: &Client, sql: &str) -> Result<(Vec<RecordBatch>, JobView), Failure> {
-    let mut rows = client.sql(&Query::new(sql)).await?;
+    let mut rows = client.sql(&Query::new(sql), &JobOptions::default()).await?;
     let (mut reader, mut batches) = (AnswerReader::new(), Vec::new());
     while let Some(update) = rows.next().await? {
         match update {

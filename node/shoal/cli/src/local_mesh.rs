@@ -109,16 +109,8 @@ pub struct LocalMesh {
 
 impl LocalMesh {
     /// Starts the peers and waits until they are one mesh.
-    pub async fn start(options: &MeshOptions, machine_memory_bytes: u64) -> Result<Self, Failure> {
-        Self::start_with_faces(options, &[], machine_memory_bytes).await
-    }
-
-    /// Like [`Self::start`]. Each peer also serves these protocols, such as `s3`, at free ports on loopback.
-    pub async fn start_with_faces(
-        options: &MeshOptions,
-        faces: &[&str],
-        machine_memory_bytes: u64,
-    ) -> Result<Self, Failure> {
+    /// Each peer also serves the protocols in `faces`, such as `s3`.
+    pub async fn start(options: &MeshOptions, faces: &[&str], machine_memory_bytes: u64) -> Result<Self, Failure> {
         let place = MeshDir::new(options.dir.clone())?;
         let secret = Home::locate(Some(&place.dir))?;
         secret.create()?;

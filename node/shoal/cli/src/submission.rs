@@ -46,12 +46,7 @@ pub struct Submission {
 
 impl Submission {
     /// Sends the request. It gets a request id unless `options` has one.
-    pub async fn start(failover: Failover, request: JobRequest, options: JobOptions) -> Result<Self, SubmissionError> {
-        Self::start_with(failover, request, options, JobTerms::default()).await
-    }
-
-    /// Like [`Submission::start`], for a job with terms.
-    pub async fn start_with(
+    pub async fn start(
         failover: Failover,
         request: JobRequest,
         mut options: JobOptions,

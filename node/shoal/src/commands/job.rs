@@ -11,7 +11,7 @@ use shoal_cli::stdout;
 use shoal_cli::submission::{JobRequest, Submission};
 use shoal_cli::target::Target;
 use shoal_cli::verification::tell_findings;
-use shoal_types::JobOptions;
+use shoal_types::{JobOptions, JobTerms};
 
 use super::run;
 use super::sql::source::Source;
@@ -88,7 +88,8 @@ impl ResultArgs {
                 let what = "this job runs programs, whose output is printed as it is";
                 return Err(Failure::usage(what, format!("shoal job result {} > FILE", self.id)));
             }
-            let submission = Submission::start(failover.clone(), request, JobOptions::default()).await?;
+            let submission =
+                Submission::start(failover.clone(), request, JobOptions::default(), JobTerms::default()).await?;
             return run::print_result(&failover, submission, self.json).await;
         }
         let shape = OutputFormat::choose(self.format.or(self.json.then_some(RowFormat::Json)), self.output.as_deref())?;
@@ -96,7 +97,8 @@ impl ResultArgs {
             return Err(Failure::usage("this format would garble the terminal", "write to a file: -o FILE"));
         }
         let mut sink = Sink::new(shape, self.output).with_options(WriteOptions::new(self.escape_formulas));
-        let mut submission = Submission::start(failover.clone(), request, JobOptions::default()).await?;
+        let mut submission =
+            Submission::start(failover.clone(), request, JobOptions::default(), JobTerms::default()).await?;
         let received = Source::Peer(&mut submission).receive(&mut sink).await;
         tell_findings(&failover.client(), &self.id).await;
         received?;

@@ -235,7 +235,7 @@ impl RunArgs {
     async fn on_mesh(&self, failover: &Failover, request: JobRequest) -> Result<(), Failure> {
         let terms = self.job_terms(Some(failover)).await?;
         let outcome = async {
-            let mut submission = Submission::start_with(failover.clone(), request, self.job_options(), terms).await?;
+            let mut submission = Submission::start(failover.clone(), request, self.job_options(), terms).await?;
             if self.job.detach {
                 return print_detached(submission.job(), self.json).map_err(SubmissionError::from);
             }

@@ -87,7 +87,7 @@ impl SparkArgs {
         let listener = self.bind(if launch.command.is_empty() { USUAL_PORT } else { 0 }).await?;
         let url = format!("sc://{}", listener.address());
         let embedded = Embedded::start().await?;
-        let router = shoal_spark::router_with_streams(
+        let router = shoal_spark::router(
             embedded.running.peer.clone(),
             loopback_access(),
             embedded.running.connector(),

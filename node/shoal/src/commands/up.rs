@@ -128,7 +128,7 @@ impl UpArgs {
         let name = self.name.clone().or(remembered_name(&*store)?).unwrap_or_else(host_name);
         let slots = self.slots.unwrap_or_else(|| slots(cores(), memory));
         offer.gateway = Some((peer, gateway.address()));
-        let programs = self.allow_exec.then(|| LocalPrograms::with_offer(&home.programs(), offer)).transpose()?;
+        let programs = self.allow_exec.then(|| LocalPrograms::new(&home.programs(), offer)).transpose()?;
         let mut parts = Parts {
             network: Network::Mesh {
                 identity,
@@ -159,7 +159,7 @@ impl UpArgs {
         let mut remote = RemoteConfig::new(allowed);
         remote.instance_role |= self.instance_role;
         let running = tokio::select! {
-            running = RunningPeer::start_with_programs(parts, remote, programs) => running.inspect_err(|_| {
+            running = RunningPeer::start(parts, remote, programs) => running.inspect_err(|_| {
                 // A secret generated for a failed start would keep the peer from joining a mesh later.
                 if is_drawn {
                     home.forget_secret();
@@ -191,7 +191,7 @@ impl UpArgs {
         if let Some(collector) = Collector::from_env() {
             collector.export_jobs(&running.peer);
         }
-        let serving = gateway.serve_api(&faces.api, running.peer.clone());
+        let serving = gateway.serve(&faces.api, running.peer.clone());
         let faces = faces.serve(&running, &home);
         let announced = PeerFile {
             pid: std::process::id(),

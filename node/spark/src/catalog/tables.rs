@@ -138,10 +138,8 @@ impl PlanRunner {
     pub(super) async fn drop_stored(&self, database: &str, table: &str, if_exists: bool, kind: Dropped) -> Result<()> {
         let (schema, name) = (database.to_owned(), table.to_owned());
         let source = match kind {
-            Dropped::View => CatalogChange::DropView { schema, name, if_exists }.to_source()?,
-            Dropped::Table { purges } => {
-                CatalogChange::DropTable { schema, name, if_exists }.to_source_with_purge(purges)?
-            }
+            Dropped::View => CatalogChange::DropView { schema, name, if_exists }.to_source(false)?,
+            Dropped::Table { purges } => CatalogChange::DropTable { schema, name, if_exists }.to_source(purges)?,
         };
         self.run_change(source, format!("drop {database}.{table}")).await.map_err(|error| match error {
             Error::NotFound { .. } => not_found(&[database.into(), table.into()]),

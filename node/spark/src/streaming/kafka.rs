@@ -65,8 +65,7 @@ pub(super) fn connector(
     // As for a source or a sink of SQL, which only a key that writes can create.
     let verb = if direction == Direction::In { "stream from" } else { "stream to" };
     peer.check_write(verb, &format!("kafka://{}", endpoint.options["brokers"]))?;
-    let ports = context.host.service.stream_ports.get().ok_or_else(|| unsupported("Kafka at this service", ""))?;
-    let connector = ports.connector.clone();
+    let connector = context.host.service.stream_ports.connector.clone();
     connector.check(endpoint, direction)?;
     connector.check_allowed(endpoint, direction).map(|()| connector)
 }

@@ -101,7 +101,11 @@ impl Mesh {
             let bytes: Bytes = (0..*length).map(|_| random.next_u64() as u8).collect();
             let mut cutter = engines[0].cutter(name, Format::Bytes);
             let mut cuts = cutter.push(bytes.clone()).unwrap();
-            cuts.extend(cutter.finish().unwrap());
+            while let last = cutter.finish().unwrap()
+                && !last.is_empty()
+            {
+                cuts.extend(last);
+            }
             let inline = (bytes.len() <= Manifest::INLINE_BYTES_MAX).then(|| bytes.clone());
             let mut manifest = Manifest {
                 bytes: bytes.len() as u64,

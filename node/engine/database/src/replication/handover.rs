@@ -122,11 +122,7 @@ impl Handover {
 }
 
 impl RecordReader for Reader {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
-        async { Ok(self.fetch_whole().await?.partitions) }.boxed()
-    }
-
-    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetch>> {
         Box::pin(async {
             tokio::select! {
                 biased;

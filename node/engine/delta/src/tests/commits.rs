@@ -28,7 +28,7 @@ async fn eight_appenders_with_two_attempts_each_commit_once_and_in_order() {
     let mut committed = join_all((0..8).map(writer)).await.concat();
     committed.sort();
     assert_eq!(table.paths().await, committed.into_iter().map(|(_, path)| path).collect::<Vec<_>>());
-    let history = table.log.history().await.unwrap();
+    let history = table.log.history(usize::MAX).await.unwrap();
     assert_eq!(history.len(), 25);
     assert!(history.is_sorted_by(|newer, older| newer.timestamp_ms > older.timestamp_ms));
 }
@@ -152,7 +152,7 @@ async fn the_life_of_a_table_runs_in_a_spawned_task() {
     let Table { store, log, cache } = Table::absent();
     let life = async move {
         log.commit(&creation("create"), &[], &[]).await?;
-        assert_eq!((log.find_commit(&creation("create")).await?, log.history().await?.len()), (Some(0), 1));
+        assert_eq!((log.find_commit(&creation("create")).await?, log.history(usize::MAX).await?.len()), (Some(0), 1));
         let snapshot = log.as_of(&cache, AsOf::Version(0)).await?.unwrap();
         assert!(log.locate(&snapshot, &[]).await?.is_empty() && log.deleted_rows(&[]).await?.is_empty());
         assert!(log.unreferenced_files(&snapshot, 0, 0).await?.is_empty());

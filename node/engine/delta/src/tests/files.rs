@@ -59,7 +59,7 @@ fn bounds_are_true_or_absent() {
         let properties = WriterProperties::builder().set_max_row_group_row_count(Some(group_rows)).build();
         let mut writer = ArrowWriter::try_new(Vec::new(), batch.schema(), Some(properties)).unwrap();
         writer.write(&batch).unwrap();
-        let mut found: Value = file_statistics(&writer.close().unwrap(), &batch.schema()).parse().unwrap();
+        let mut found: Value = file_statistics(&writer.close().unwrap(), &batch.schema(), None).parse().unwrap();
         assert!(found["maxValues"]["text"].take().as_str().unwrap() >= long.as_str());
         let minimums = json!({ "n": -1, "x": -2.0, "text": "a\"", "at": "1969-12-31T23:59:59.999Z", "price": -0.05 });
         let maximums = json!({ "n": 5, "x": 1.5, "text": null, "at": "1970-01-01T00:00:00.002Z", "price": 12.34 });

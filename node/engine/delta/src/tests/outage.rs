@@ -40,7 +40,7 @@ async fn a_table_is_read_written_and_checkpointed_without_a_listing() {
     let latest = table.latest().await;
     assert_eq!(table.log.find_files(&latest, &latest.files).await.unwrap().iter().flatten().count(), 41);
     assert_eq!(table.files_at(3).await, Ok(1));
-    assert_eq!(table.log.history().await.unwrap().len(), 201);
+    assert_eq!(table.log.history(usize::MAX).await.unwrap().len(), 201);
 }
 
 #[tokio::test]

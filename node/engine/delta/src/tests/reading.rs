@@ -82,7 +82,7 @@ async fn earlier_versions_are_found_by_number_and_time() {
         table.append(path).await;
     }
     let files = async |as_of| table.log.as_of(&table.cache, as_of).await.ok().map(|found| found.unwrap().files.len());
-    for entry in table.log.history().await.unwrap() {
+    for entry in table.log.history(usize::MAX).await.unwrap() {
         let count = entry.version as usize + 1;
         assert_eq!(files(AsOf::Version(entry.version)).await, Some(count));
         assert_eq!(files(AsOf::TimestampMs(entry.timestamp_ms)).await, Some(count));

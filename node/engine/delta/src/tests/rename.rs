@@ -42,7 +42,7 @@ async fn a_rename_that_fails_at_any_call_is_ended_by_the_next_reader_of_either_n
             let (new, snapshot) = (old.beside("c/u"), old.latest().await);
             old.store.failure.lock().unwrap().clone_from(&failure);
             old.store.fail_after(calls);
-            let renamed = old.log.rename(&snapshot, &new.log, "rename").await;
+            let renamed = old.log.rename(&snapshot, &new.log, "rename", None).await;
             let has_failed = old.store.failing_call.swap(0, SeqCst) <= old.store.calls.load(SeqCst);
             if new.log.latest(&new.cache).await.unwrap().is_some() {
                 new.assert_has_history().await;
@@ -74,7 +74,7 @@ async fn two_peers_can_finish_one_rename() {
                 tokio::task::yield_now().await
             }
         };
-        tokio::select! { biased; () = claimed => {}, _ = old.log.rename(&snapshot, &new.log, "rename") => panic!() }
+        tokio::select! { biased; () = claimed => {}, _ = old.log.rename(&snapshot, &new.log, "rename", None) => panic!() }
         let found = futures::join!(old.is_there(), after_turns(turns, new.is_there()));
         assert_eq!(found, (false, true));
         assert_one(&old, &new).await;
@@ -88,7 +88,7 @@ async fn a_concurrent_append_moves_with_the_table_or_fails() {
         let (old, _) = table_with_history().await;
         let (new, snapshot) = (old.beside("c/u"), old.latest().await);
         let append = old.begin("append", Isolation::BlindAppend, &[]).await;
-        let rename = after_turns(10, old.log.rename(&snapshot, &new.log, "rename"));
+        let rename = after_turns(10, old.log.rename(&snapshot, &new.log, "rename", None));
         let (renamed, appended) = futures::join!(rename, after_turns(turns, old.commit(&append, &["d"])));
         renamed.unwrap();
         assert_eq!(new.paths().await.contains(&"d".into()), appended.is_ok(), "{appended:?}");
@@ -103,7 +103,7 @@ async fn a_table_that_takes_the_new_name_first_keeps_it() {
     for turns in 0..20 {
         let (old, _) = table_with_history().await;
         let (new, snapshot, other) = (old.beside("c/u"), old.latest().await, creation("other"));
-        let rename = after_turns(5, old.log.rename(&snapshot, &new.log, "rename"));
+        let rename = after_turns(5, old.log.rename(&snapshot, &new.log, "rename", None));
         let (renamed, created) = futures::join!(rename, after_turns(turns, new.commit(&other, &[])));
         if renamed.is_ok() {
             assert!(created.is_err());
@@ -121,8 +121,8 @@ async fn a_table_gets_its_old_name_back_with_its_checkpoints() {
     let (new, snapshot) = (old.beside("c/u"), old.latest().await);
     old.log.write_checkpoint(1, &snapshot.anchor).await.unwrap();
     let (slow, names) = (old.begin("slow", Isolation::BlindAppend, &[]).await, old.store.names());
-    old.log.rename(&snapshot, &new.log, "there").await.unwrap();
-    new.log.rename(&*new.latest().await, &old.log, "back").await.unwrap();
+    old.log.rename(&snapshot, &new.log, "there", None).await.unwrap();
+    new.log.rename(&*new.latest().await, &old.log, "back", None).await.unwrap();
     old.assert_whole(&names).await;
     assert!(old.commit(&slow, &[]).await.is_err());
     assert_eq!(old.append("d").await, 4);

@@ -59,7 +59,7 @@ async fn a_long_history_adds_no_call_and_no_listed_name() {
         let before = table.store.calls.load(SeqCst) + table.store.listed.load(SeqCst);
         let latest = log.latest(&cache).await.unwrap().unwrap();
         assert_eq!(log.progress(&latest, "sink").await, Ok(None));
-        assert_eq!(log.recent_history(3).await.unwrap()[2].version, count - 2);
+        assert_eq!(log.history(3).await.unwrap()[2].version, count - 2);
         assert_eq!(log.as_of(&cache, AsOf::Version(1_234)).await.unwrap().unwrap().files.len(), 1);
         assert_eq!(log.lost_files(&latest).await.unwrap().len(), 0);
         assert_eq!(log.expired_files(&latest, DAY_MS, 0, u64::MAX).await.unwrap().len(), 0);

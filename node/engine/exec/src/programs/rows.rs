@@ -85,7 +85,7 @@ pub(super) fn answer_of(
     let mut end = ArrowEnd::default();
     let is_whole = Box::new(move |bytes: &[u8]| end.push(bytes));
     let needs = runner.io.terms().needs.clone();
-    Ok(runner.programs()?.ask_with(program, needs, is_fresh, runner.io.clone(), request, is_whole))
+    Ok(runner.programs()?.ask(program, needs, is_fresh, runner.io.clone(), request, is_whole))
 }
 
 fn count_rows(input: SendableRecordBatchStream, rows: Arc<AtomicU64>) -> SendableRecordBatchStream {

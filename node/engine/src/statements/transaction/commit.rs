@@ -386,7 +386,7 @@ impl<'a> Committer<'a> {
             PreparedStep::DropTable(table, retain_ms) => drop_table(self.catalog, &table, &id, retain_ms).await,
             PreparedStep::RenameTable(table, changes) => {
                 let to = self.catalog.stored_log(folder)?;
-                Box::pin(table.log.rename_with(&table.snapshot, &to, &id, changes.as_deref())).await.map(drop)
+                Box::pin(table.log.rename(&table.snapshot, &to, &id, changes.as_deref())).await.map(drop)
             }
             PreparedStep::KeepReplaced(table, retain_ms) => {
                 Box::pin(table.log.keep_replaced(&table.snapshot, &id, retain_ms)).await?;

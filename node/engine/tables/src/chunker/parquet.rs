@@ -158,17 +158,6 @@ impl Cutter for ParquetCutter {
     }
 
     fn finish(&mut self) -> Result<Vec<Cut>> {
-        let mut all = Vec::new();
-        loop {
-            let some = self.finish_some()?;
-            if some.is_empty() {
-                return Ok(all);
-            }
-            all.extend(some);
-        }
-    }
-
-    fn finish_some(&mut self) -> Result<Vec<Cut>> {
         if let CutterState::Plain { cutter, at } = &mut self.state {
             while *at < self.spool.len() {
                 let end = self.spool.len().min(*at + Self::PLAIN_PIECE_BYTES);
@@ -178,7 +167,7 @@ impl Cutter for ParquetCutter {
                     return Ok(cuts);
                 }
             }
-            return cutter.finish_some();
+            return cutter.finish();
         }
         match self.remaining_cuts()?.pop_front() {
             Some(cut) => Ok(vec![self.spool.read(cut.start, cut.end)?]),

@@ -27,8 +27,12 @@ fn cut_in_pieces(mut cutter: Box<dyn Cutter>, bytes: &Bytes, ends: &[usize]) -> 
         chunks.extend(cutter.push(bytes.slice(at..end))?);
         at = end;
     }
-    chunks.extend(cutter.finish()?);
-    assert!(cutter.finish()?.is_empty() && cutter.finish_some()?.is_empty(), "after the end nothing is left");
+    while let last = cutter.finish()?
+        && !last.is_empty()
+    {
+        chunks.extend(last);
+    }
+    assert!(cutter.finish()?.is_empty(), "after the end nothing is left");
     Ok(chunks)
 }
 
@@ -180,9 +184,9 @@ fn a_parquet_file_that_does_not_fit_into_memory_has_the_same_chunks() {
     let mut some_at_a_time = ParquetCutter::with_memory("b/x.parquet", limits, 5000);
     some_at_a_time.push(file).unwrap();
     for chunk in in_memory {
-        assert_eq!(some_at_a_time.finish_some().unwrap(), [chunk]);
+        assert_eq!(some_at_a_time.finish().unwrap(), [chunk]);
     }
-    assert!(some_at_a_time.finish_some().unwrap().is_empty());
+    assert!(some_at_a_time.finish().unwrap().is_empty());
 }
 
 #[test]
@@ -216,10 +220,10 @@ fn what_only_began_as_parquet_has_the_chunks_of_plain_bytes() {
     let limits = CutLimits { target_bytes: 8000, max_bytes: 20_000, min_bytes: 100 };
     let mut cutting = ParquetCutter::with_memory("b/x", limits, 5000);
     cutting.push(file.clone()).unwrap();
-    assert!(cutting.finish_some().is_err() && cutting.turn_plain());
+    assert!(cutting.finish().is_err() && cutting.turn_plain());
     let mut chunks = Vec::new();
     loop {
-        let some = cutting.finish_some().unwrap();
+        let some = cutting.finish().unwrap();
         if some.is_empty() {
             break;
         }

@@ -22,7 +22,11 @@ fn chunks(format: Format, bytes: &[u8], limits: CutLimits, ends: &[usize]) -> Ve
         chunks.extend(cutter.push(bytes.slice(at..end)).unwrap());
         at = end;
     }
-    chunks.extend(cutter.finish().unwrap());
+    while let last = cutter.finish().unwrap()
+        && !last.is_empty()
+    {
+        chunks.extend(last);
+    }
     chunks
 }
 

@@ -76,9 +76,13 @@ fn csv_ends(file: &File, name: &str, bytes: u64, target: u64) -> io::Result<Vec<
             ends.push(cut);
         }
     }
-    for part in cutter.finish().map_err(io::Error::other)? {
-        cut += part.len() as u64;
-        ends.push(cut);
+    while let last = cutter.finish().map_err(io::Error::other)?
+        && !last.is_empty()
+    {
+        for part in last {
+            cut += part.len() as u64;
+            ends.push(cut);
+        }
     }
     Ok(ends)
 }

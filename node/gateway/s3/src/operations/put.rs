@@ -32,8 +32,9 @@ pub(super) async fn put_object(peer: &Peer, mut request: S3Request<PutObjectInpu
     let conditions = WriteConditions { if_match: input.if_match.clone(), if_none_match: input.if_none_match.clone() };
     let condition = conditions.resolve(peer, &name).await?;
 
-    let (staged, checksum) =
-        verdict.conclude(peer.stage(name, ContentOptions { format: None, md5: ContentMd5::Kept }, body).await)?;
+    let (staged, checksum) = verdict.conclude(
+        peer.stage(name, ContentOptions { format: None, md5: ContentMd5::Kept, reading: None }, body).await,
+    )?;
     check_md5(md5, staged.manifest())?;
     let given = Attributes { checksum: checksum.as_ref().map(Checksum::to_stored), ..given };
     let object =

@@ -239,11 +239,7 @@ impl KafkaReader {
 }
 
 impl RecordReader for KafkaReader {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
-        async { Ok(self.fetch_some().await?.partitions) }.boxed()
-    }
-
-    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetch>> {
         self.fetch_some().boxed()
     }
 }

@@ -173,11 +173,7 @@ impl NatsReader {
 }
 
 impl RecordReader for NatsReader {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords>> {
-        async { Ok(self.fetch_some().await?.partitions) }.boxed()
-    }
-
-    fn fetch_whole(&mut self) -> BoxFuture<'_, Result<Fetch>> {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetch>> {
         self.fetch_some().boxed()
     }
 }

@@ -36,7 +36,7 @@ struct Here {
 impl Here {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        Self { programs: LocalPrograms::new(&dir.path().join("programs")).unwrap(), dir }
+        Self { programs: LocalPrograms::new(&dir.path().join("programs"), ProgramOffer::default()).unwrap(), dir }
     }
 
     async fn run(&self, program: Program, input: &'static str) -> Result<String> {
@@ -48,7 +48,15 @@ impl Here {
     async fn ask(&self, command: &str, is_fresh: bool) -> Result<String> {
         let input = stream::iter([Ok(Bytes::from("question\n"))]).boxed();
         let is_whole: AnswerEnd = Box::new(|bytes| Ok(bytes.ends_with(b"\n")));
-        output_text(self.programs.ask(program(command), is_fresh, Arc::new(NoChunks), input, is_whole)).await
+        output_text(self.programs.ask(
+            program(command),
+            ProgramNeeds::default(),
+            is_fresh,
+            Arc::new(NoChunks),
+            input,
+            is_whole,
+        ))
+        .await
     }
 
     /// Waits until no folder of a process is left.
@@ -64,7 +72,8 @@ impl Here {
 async fn answer(machine: &Here, program: Program) -> Result<String> {
     let input = stream::iter([Ok(Bytes::from("question\n"))]).boxed();
     let is_whole: AnswerEnd = Box::new(|bytes| Ok(bytes.ends_with(b"\n")));
-    output_text(machine.programs.ask(program, false, Arc::new(NoChunks), input, is_whole)).await
+    output_text(machine.programs.ask(program, ProgramNeeds::default(), false, Arc::new(NoChunks), input, is_whole))
+        .await
 }
 
 async fn output_text(output: ByteStream) -> Result<String> {

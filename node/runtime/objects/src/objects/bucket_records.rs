@@ -156,7 +156,7 @@ impl Objects {
     /// Writes the record of a bucket; `false` if it has one.
     async fn record_bucket(self: &Arc<Self>, bucket: &BucketName, created_ms: u64) -> Result<bool> {
         let name = record_of(bucket)?;
-        let (empty, lease) = self.take_in(&name, Format::Bytes.into(), None, stream::empty().boxed()).await?;
+        let (empty, lease) = self.take_in(&name, Format::Bytes.into(), stream::empty().boxed()).await?;
         let record = Manifest { modified_ms: created_ms, ..empty.manifest };
         match self.write_manifest(&name, &record, &PutCondition::IfAbsent.into(), lease).await {
             Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(false),

@@ -66,11 +66,11 @@ impl Chunker {
         self.cutter.spill(next)
     }
 
-    pub(super) fn finish_some(&mut self) -> Result<Vec<Cut>> {
-        match self.cutter.finish_some() {
+    pub(super) fn finish(&mut self) -> Result<Vec<Cut>> {
+        match self.cutter.finish() {
             Err(Error::BadData { .. }) if self.is_guess && self.cutter.turn_plain() => {
                 (self.format, self.is_guess) = (Format::Bytes, false);
-                self.cutter.finish_some()
+                self.cutter.finish()
             }
             cuts => cuts,
         }

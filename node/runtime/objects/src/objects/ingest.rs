@@ -147,7 +147,7 @@ impl Ingest {
         state.room.try_resize(memory.held_bytes);
         let room = self.objects.sending_room(memory.spilled_bytes).await?;
         let finish = move || {
-            let cuts = state.chunker.finish_some()?;
+            let cuts = state.chunker.finish()?;
             state.whole.extend(&cuts);
             if !matches!(&state.whole, ContentHash::One(only) if only.len() as u64 == bytes) {
                 state.whole.release_chunk();

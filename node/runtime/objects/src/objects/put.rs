@@ -29,7 +29,6 @@ pub struct PutOutcome {
 /// How the bytes of a put are stored.
 pub(super) struct IngestOptions {
     pub(super) options: ContentOptions,
-    pub(super) reading: Option<String>,
     /// Whether bytes that lack the format of their name are stored as plain bytes, not refused.
     pub(super) is_lenient: bool,
     /// Content up to this size is stored in the manifest.
@@ -40,8 +39,8 @@ pub(super) struct IngestOptions {
 
 impl IngestOptions {
     /// That of `shoal put`.
-    pub(super) fn of(options: ContentOptions, reading: Option<String>) -> Self {
-        Self { options, reading, is_lenient: false, inline_bytes_max: Manifest::INLINE_BYTES_MAX, is_charged: true }
+    pub(super) fn of(options: ContentOptions) -> Self {
+        Self { options, is_lenient: false, inline_bytes_max: Manifest::INLINE_BYTES_MAX, is_charged: true }
     }
 }
 
@@ -64,11 +63,10 @@ impl Objects {
         self: &Arc<Self>,
         name: ObjectName,
         options: ContentOptions,
-        reading: Option<String>,
         conditional: ConditionalWrite,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<PutOutcome> {
-        let (PutOutcome { manifest, there_bytes }, lease) = self.take_in(&name, options, reading, body).await?;
+        let (PutOutcome { manifest, there_bytes }, lease) = self.take_in(&name, options, body).await?;
         let manifest = match self.write_manifest(&name, &manifest, &conditional, lease).await? {
             Some(earlier) => put_before(&name, manifest, earlier)?,
             None => manifest,
@@ -92,7 +90,7 @@ impl Objects {
     ) -> Result<(PutOutcome, Lease)> {
         let take_in = |inline_bytes_max| {
             let intake =
-                IngestOptions { inline_bytes_max, is_charged: false, ..IngestOptions::of(Format::Bytes.into(), None) };
+                IngestOptions { inline_bytes_max, is_charged: false, ..IngestOptions::of(Format::Bytes.into()) };
             self.take_in_as(name, intake, stream::iter([Ok(content.clone())]).boxed())
         };
         match take_in(inline_bytes_max).await {
@@ -108,7 +106,7 @@ impl Objects {
         content: Bytes,
         inline_bytes_max: usize,
     ) -> Result<(PutOutcome, Lease)> {
-        let options = IngestOptions::of(Format::Bytes.into(), None);
+        let options = IngestOptions::of(Format::Bytes.into());
         let intake = IngestOptions { inline_bytes_max, is_charged: false, ..options };
         self.take_in_as(name, intake, stream::iter([Ok(content)]).boxed()).await
     }
@@ -118,10 +116,9 @@ impl Objects {
         self: &Arc<Self>,
         name: &ObjectName,
         options: ContentOptions,
-        reading: Option<String>,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<(PutOutcome, Lease)> {
-        self.take_in_as(name, IngestOptions::of(options, reading), body).await
+        self.take_in_as(name, IngestOptions::of(options), body).await
     }
 
     pub(super) fn take_in_as<'a>(
@@ -131,10 +128,10 @@ impl Objects {
         body: BoxStream<'static, Result<Bytes>>,
     ) -> ServiceFuture<'a, Result<(PutOutcome, Lease)>> {
         Box::pin(async move {
-            let IngestOptions { options, reading, is_lenient, inline_bytes_max, is_charged } = intake;
+            let IngestOptions { options, is_lenient, inline_bytes_max, is_charged } = intake;
             let (body, charge) = if is_charged { self.metered(name, true, body).await? } else { (body, None) };
             let (recognised, body) = detect_format(name, options.format, body).await?;
-            if let Some(reading) = &reading {
+            if let Some(reading) = &options.reading {
                 self.ports.compute.check_reading(name.as_str(), recognised, reading)?;
             }
             let chunker = Chunker::new(self, name, options.format, recognised);
@@ -187,7 +184,7 @@ impl Objects {
                 modified_ms: self.ports.clock.wall_ms(),
                 chunks,
                 inline,
-                reading,
+                reading: options.reading,
             };
             Ok((PutOutcome { manifest, there_bytes }, lease.with_guard(charge)))
         })

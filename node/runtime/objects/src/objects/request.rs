@@ -13,17 +13,20 @@ pub enum CopyVersion {
     Of(String),
 }
 
-/// The format of an object's content and what to do about its MD5, as the client gives them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+/// The format of an object's content, how to read it, and what to do about its MD5, as the client gives them.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ContentOptions {
     /// By default it follows from the name and the first bytes ([`Format::of`]).
     pub format: Option<Format>,
     pub md5: ContentMd5,
+    /// The options by which queries read the object as a table, written as in SQL: `delim => ';', header => false`.
+    /// An append keeps them, and another put does not.
+    pub reading: Option<String>,
 }
 
 impl From<Option<Format>> for ContentOptions {
     fn from(format: Option<Format>) -> Self {
-        Self { format, md5: ContentMd5::Left }
+        Self { format, ..Self::default() }
     }
 }
 

@@ -77,8 +77,13 @@ impl Objects {
         if !marker.is_folder_marker() {
             return Err(Error::invalid(format!("'{marker}' is no folder"), "the key of a folder ends in /"));
         }
-        let staged =
-            self.stage(marker, ContentOptions { format: None, md5: ContentMd5::Kept }, stream::empty().boxed()).await?;
+        let staged = self
+            .stage(
+                marker,
+                ContentOptions { format: None, md5: ContentMd5::Kept, reading: None },
+                stream::empty().boxed(),
+            )
+            .await?;
         match self.commit(staged, Attributes::default(), &PutCondition::IfAbsent.into()).await {
             Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(()),
             made => made.map(drop),
@@ -113,5 +118,5 @@ impl Objects {
 }
 
 fn lenient(options: ContentOptions) -> IngestOptions {
-    IngestOptions { is_lenient: true, inline_bytes_max: INLINE_BYTES_MAX, ..IngestOptions::of(options, None) }
+    IngestOptions { is_lenient: true, inline_bytes_max: INLINE_BYTES_MAX, ..IngestOptions::of(options) }
 }

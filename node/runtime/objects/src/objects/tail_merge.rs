@@ -183,7 +183,11 @@ impl Objects {
                         cuts.extend(cutter.push(piece)?);
                     }
                     if is_last {
-                        cuts.extend(cutter.finish()?);
+                        while let last = cutter.finish()?
+                            && !last.is_empty()
+                        {
+                            cuts.extend(last);
+                        }
                     }
                     Ok((cutter, cuts))
                 })

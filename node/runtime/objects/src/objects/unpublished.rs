@@ -30,17 +30,7 @@ impl Objects {
         name: &ObjectName,
         body: BoxStream<'static, Result<Bytes>>,
     ) -> Result<UnpublishedObject> {
-        self.store_unnamed_as(name, ContentOptions::default(), body).await
-    }
-
-    /// Like [`Objects::store_unnamed`], with a given format.
-    pub async fn store_unnamed_as(
-        self: &Arc<Self>,
-        name: &ObjectName,
-        options: ContentOptions,
-        body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<UnpublishedObject> {
-        let (stored, lease) = self.take_in(name, options, None, body).await?;
+        let (stored, lease) = self.take_in(name, ContentOptions::default(), body).await?;
         Ok(self.unpublished(stored.manifest, lease))
     }
 

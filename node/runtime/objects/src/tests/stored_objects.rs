@@ -11,7 +11,7 @@ use crate::metadata::conditional_write::PutCondition;
 use crate::objects::bucket_records::BucketRemoval;
 use crate::objects::request::{ContentMd5, ContentOptions, CopyVersion};
 
-const WITH_MD5: ContentOptions = ContentOptions { format: None, md5: ContentMd5::Kept };
+const WITH_MD5: ContentOptions = ContentOptions { format: None, md5: ContentMd5::Kept, reading: None };
 
 pub(super) fn name(key: &str) -> ObjectName {
     ObjectName::of_key(&"b".parse().unwrap(), key).unwrap()

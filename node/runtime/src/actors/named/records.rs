@@ -177,7 +177,7 @@ impl NamedActors {
         let (name, body) = (code_name(bucket, id)?, stream::iter([Ok(code)]).boxed());
         // The actor that is to use it follows at once.
         self.hold_briefly(Arc::new(self.gc.holds.hold(vec![pin_id_of(&name)])));
-        match self.objects.put(name, Format::Bytes.into(), None, PutCondition::IfAbsent.into(), body).await {
+        match self.objects.put(name, Format::Bytes.into(), PutCondition::IfAbsent.into(), body).await {
             Ok(_) => Ok(()),
             Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(()),
             Err(error) => Err(error),

@@ -387,7 +387,7 @@ impl Jobs {
             JobWork::Source { source, .. } => {
                 compute.plan_source(source.clone(), query.task_memory_bytes, tables).await
             }
-            JobWork::Program { job, options } => compute.plan_program_with(job.clone(), options.clone(), tables).await,
+            JobWork::Program { job, options } => compute.plan_program(job.clone(), options.clone(), tables).await,
         }
     }
 

@@ -59,7 +59,7 @@ impl SessionRecord {
     /// Stores a part. The head must exist.
     pub async fn put_part(&self, id: u128, bytes: Bytes) -> Result<()> {
         let (name, body) = (self.part(id)?, stream::iter([Ok(bytes)]).boxed());
-        self.jobs.objects.put(name, Format::Bytes.into(), None, PutCondition::Always.into(), body).await.map(drop)
+        self.jobs.objects.put(name, Format::Bytes.into(), PutCondition::Always.into(), body).await.map(drop)
     }
 
     pub async fn read_part(&self, id: u128) -> Result<Option<Bytes>> {

@@ -45,7 +45,7 @@ impl Jobs {
         let body = frames.map_ok(move |frame| stream::iter(with_length(frame))).try_flatten().boxed();
         let payer = self.payer_suffix(caller).await?;
         let name = ObjectName::system(&format!("{ANSWERS}{}/{job}-{epoch}{payer}", key_of(job)))?;
-        self.objects.put(name.clone(), Format::Bytes.into(), None, PutCondition::Always.into(), body).await?;
+        self.objects.put(name.clone(), Format::Bytes.into(), PutCondition::Always.into(), body).await?;
         Ok(StoredAnswer::Object(name))
     }
 

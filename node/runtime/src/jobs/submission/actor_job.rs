@@ -78,7 +78,7 @@ impl Jobs {
     ) -> Result<Reply> {
         let work = JobWork::Source { source, query: Query::new(title) };
         let submitted = self.submit_by(Admission::ForActor, caller, work, options, Arc::default(), Vec::new());
-        Ok(Reply::QuerySource { job: submitted.await?.0.job })
+        Ok(Reply::QuerySource { job: submitted.await?.job })
     }
 
     async fn submit_actor_job(self: &Arc<Self>, caller: &Caller, work: &JobWork, request: RequestId) -> Result<JobId> {
@@ -101,7 +101,7 @@ impl Jobs {
             _ => {
                 let submitted =
                     self.submit_by(Admission::ForActor, caller, work.clone(), options, Arc::default(), Vec::new());
-                Ok(submitted.await?.0.job)
+                Ok(submitted.await?.job)
             }
         }
     }

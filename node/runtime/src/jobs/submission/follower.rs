@@ -113,7 +113,7 @@ impl Follower {
             let goes_on = !matches!(update, Err(_) | Ok(Update::Summary(_)));
             Some((update, goes_on.then_some(follower)))
         });
-        Answer { job, updates: updates.boxed() }
+        Answer { job, is_repeated: false, updates: updates.boxed() }
     }
 
     /// Turns an error on the way to a write, which is not the write's own, into an unknown outcome.

@@ -219,7 +219,7 @@ impl Jobs {
 }
 
 /// The clients of an engine read Arrow, which the values of a Rust task are not.
-fn refuse_task_values(Answer { job, updates }: Answer) -> Answer {
+fn refuse_task_values(Answer { job, is_repeated, updates }: Answer) -> Answer {
     let mut is_first = true;
     let check = move |update| match update {
         Ok(Update::Frame(frame)) if std::mem::take(&mut is_first) && frame.starts_with(TASK_ANSWER_MARK) => {
@@ -228,7 +228,7 @@ fn refuse_task_values(Answer { job, updates }: Answer) -> Answer {
         }
         other => other,
     };
-    Answer { job, updates: updates.map(check).boxed() }
+    Answer { job, is_repeated, updates: updates.map(check).boxed() }
 }
 
 fn has_ended(state: &JobState) -> bool {

@@ -63,7 +63,7 @@ impl Jobs {
             _ => {
                 let caller = owner.caller.clone();
                 let terms = owner.terms.clone();
-                Ok(self.submit_by(Admission::Always, caller, work.clone(), options, terms, Vec::new()).await?.0.job)
+                Ok(self.submit_by(Admission::Always, caller, work.clone(), options, terms, Vec::new()).await?.job)
             }
         }
     }
@@ -100,7 +100,7 @@ impl Jobs {
     /// Starts the statement here. This peer also deletes the rows, since the program may exit with its job.
     async fn start_query_source(self: Arc<Self>, owner: JobId, sql: String, options: JobOptions) -> Result<JobId> {
         let work = JobWork::Query(Query::new(sql));
-        let (answer, _) = self.submit(Caller::Owner, work, options, Arc::default(), Vec::new()).await?;
+        let answer = self.submit(Caller::Owner, work, options, Arc::default(), Vec::new()).await?;
         let job = answer.job;
         self.clone().spawn("query source", async move {
             let mut pause = PAUSE_MIN;

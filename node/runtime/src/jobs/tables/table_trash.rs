@@ -30,7 +30,7 @@ impl Jobs {
         let due_ms = self.ports.clock.wall_ms().saturating_add(after_ms);
         let name = ObjectName::system(&format!("{REMINDERS}{due_ms}-{job}"))?;
         let (options, body) = (ContentOptions::from(Format::Bytes), stream::iter([Ok(Bytes::from(table))]).boxed());
-        self.objects.put(name, options, None, PutCondition::Always.into(), body).await.map(drop)
+        self.objects.put(name, options, PutCondition::Always.into(), body).await.map(drop)
     }
 
     /// Goes through the reminders as often as repair goes through the chunks, while this peer is the sweeper.

@@ -57,16 +57,6 @@ impl Peer {
     /// # Errors
     /// [`Error::Busy`] while the queue is full; [`Error::Invalid`] if the request's id was used for other work.
     pub async fn submit(&self, work: JobWork, options: JobOptions, files: Vec<UnpublishedObject>) -> Result<Answer> {
-        Ok(self.submit_or_join(work, options, files).await?.0)
-    }
-
-    /// Like [`Peer::submit`], and tells whether the answer is that of an earlier job of the request.
-    pub async fn submit_or_join(
-        &self,
-        work: JobWork,
-        options: JobOptions,
-        files: Vec<UnpublishedObject>,
-    ) -> Result<(Answer, bool)> {
         if self.services.jobs.calls_programs(&work) {
             self.check_exec()?;
         }
@@ -100,17 +90,6 @@ impl Peer {
         self.submit(JobWork::Query(query), JobOptions::default(), Vec::new()).await
     }
 
-    /// Runs a query of any front end that the engine has. This peer coordinates it.
-    pub async fn query_source(&self, source: QuerySource, task_memory_bytes: u64) -> Result<Answer> {
-        let title = format!("a query of the front end {}", source.front_end);
-        self.query_source_with(source, Query { task_memory_bytes, ..Query::new(title) }).await
-    }
-
-    /// Like [`Peer::query_source`], with the memory and the tables of `query`. Its text is only the job's title.
-    pub async fn query_source_with(&self, source: QuerySource, query: Query) -> Result<Answer> {
-        self.submit(JobWork::Source { source, query }, JobOptions::default(), Vec::new()).await
-    }
-
     /// Describes a query of any front end, with the caller's rights and without a job.
     pub async fn describe_source(&self, source: QuerySource, detail: DescriptionDetail) -> Result<SourceDescription> {
         // Planning its stages runs its scalar subqueries.
@@ -126,21 +105,6 @@ impl Peer {
         self.services.require_layout()?;
         let answer = self.services.jobs.ask(self.caller.clone(), Box::new(request), self.terms.clone()).await?;
         answer.downcast().map(|answer| *answer).map_err(|_| Error::bug("the engine's answer has another type"))
-    }
-
-    /// Runs programs. This peer coordinates it; `files` are those that go along.
-    pub async fn run(&self, job: ProgramJob, files: Vec<UnpublishedObject>) -> Result<Answer> {
-        self.run_with(job, ProgramOptions::default(), files).await
-    }
-
-    /// Like [`Peer::run`], with further options.
-    pub async fn run_with(
-        &self,
-        job: ProgramJob,
-        options: ProgramOptions,
-        files: Vec<UnpublishedObject>,
-    ) -> Result<Answer> {
-        self.submit(JobWork::Program { job: Arc::new(job), options }, JobOptions::default(), files).await
     }
 
     /// Stores a file of a program without a name, for as long as what comes back lives.

@@ -29,25 +29,7 @@ impl Peer {
     ) -> Result<PutOutcome> {
         self.check_write("put", name.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.objects.put(name, options.into(), None, self.scoped(conditional), body).await
-    }
-
-    /// Like [`Peer::put`], with the options by which queries read the object as a table
-    /// ([`Manifest::reading`]). An append keeps them, and another put does not.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`] for options that the format does not have.
-    pub async fn put_read_as(
-        &self,
-        name: ObjectName,
-        options: impl Into<ContentOptions>,
-        reading: String,
-        conditional: impl Into<ConditionalWrite>,
-        body: BoxStream<'static, Result<Bytes>>,
-    ) -> Result<PutOutcome> {
-        self.check_write("put", name.as_str())?;
-        let _request = ClientRequest::begin(&self.services.node);
-        self.services.objects.put(name, options.into(), Some(reading), self.scoped(conditional), body).await
+        self.services.objects.put(name, options.into(), self.scoped(conditional), body).await
     }
 
     /// Appends `body` to an object, or creates it: all of it or nothing, behind all

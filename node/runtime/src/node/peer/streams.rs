@@ -88,33 +88,12 @@ impl Peer {
     }
 
     /// The state of a live name; [`Error::NotFound`] for an object, or nothing.
-    pub async fn live_status(&self, name: ObjectName) -> Result<LiveStatus> {
-        Ok(self.live_status_with_owner(name).await?.0)
-    }
-
-    /// Like [`Peer::live_status`], with the key that it works for. It has none if it was created without one, or does
-    /// nothing in the background.
-    pub async fn live_status_with_owner(&self, name: ObjectName) -> Result<(LiveStatus, Option<KeyName>)> {
-        self.live_report(name).await.map(|report| (report.status, report.owner))
-    }
-
-    /// Like [`Peer::live_status`], with all else that is known of it.
     pub async fn live_report(&self, name: ObjectName) -> Result<LiveReport> {
         self.check_read(name.as_str())?;
         self.services.streams.status_of(&self.caller, &name).await
     }
 
     /// The state of all live names in the caller's buckets, by name.
-    pub async fn live_statuses(&self) -> Result<Vec<LiveStatus>> {
-        Ok(self.live_statuses_with_owners().await?.into_iter().map(|(status, _)| status).collect())
-    }
-
-    /// Like [`Peer::live_statuses`], each as in [`Peer::live_status_with_owner`].
-    pub async fn live_statuses_with_owners(&self) -> Result<Vec<(LiveStatus, Option<KeyName>)>> {
-        Ok(self.live_reports().await?.into_iter().map(|report| (report.status, report.owner)).collect())
-    }
-
-    /// Like [`Peer::live_statuses`], each as in [`Peer::live_report`].
     pub async fn live_reports(&self) -> Result<Vec<LiveReport>> {
         self.services.streams.statuses(&self.caller).await
     }

@@ -27,7 +27,7 @@ impl Pipe {
         let (mut committed_at, mut committed_max_us) = (self.now(), Some(i64::MIN));
         let mut comparison = None;
         loop {
-            let fetch = reader.fetch_whole().await?;
+            let fetch = reader.fetch().await?;
             comparison = self.compare_from(&fetch, comparison).await?;
             let Fetch { partitions: fetched, envelopes, notes, starts_anew, obstacle, is_waiting, .. } = fetch;
             let records: Vec<_> = fetched.iter().flat_map(|it| &it.records).zip(&envelopes).collect();

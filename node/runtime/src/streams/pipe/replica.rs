@@ -97,10 +97,7 @@ impl Pipe {
         }
         let workspace = StepContext::new(&self.streams, &self.name, &self.live, &[]);
         let (engine, source) = (self.streams.engine()?, self.live.clone());
-        let mut deletions = match known {
-            Some(known) => engine.unconfirmed_deletions(&self.name, source, (append, known), workspace),
-            None => engine.deletions(&self.name, source, append, workspace),
-        };
+        let mut deletions = engine.deletions(&self.name, source, append, known.cloned(), workspace);
         while let Some(rows) = deletions.try_next().await? {
             let earlier = std::mem::replace(&mut last, Intake { rows, ..Intake::default() });
             if earlier.rows.count > 0 {

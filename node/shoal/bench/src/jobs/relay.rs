@@ -7,7 +7,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::MeshOptions;
 use shoal_gateway::Client;
 use shoal_gateway::view::JobView;
-use shoal_types::Query;
+use shoal_types::{JobOptions, Query};
 
 use super::{TRIAL_ROWS, series, summary};
 use crate::bench_mesh::start_mesh;
@@ -69,6 +69,6 @@ async fn compare(direct: &Client, relayed: &Client, tasks: u64, time: Duration) 
 
 async fn run(client: &Client, query: &Query) -> Result<(f64, JobView), Failure> {
     let started = Instant::now();
-    let job = summary(client.sql(query).await?).await?;
+    let job = summary(client.sql(query, &JobOptions::default()).await?).await?;
     Ok((started.elapsed().as_secs_f64(), job))
 }

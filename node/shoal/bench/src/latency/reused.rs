@@ -2,7 +2,7 @@
 
 use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
-use shoal_types::{ProgramReport, Query};
+use shoal_types::{JobOptions, ProgramReport, Query};
 
 use super::{Latency, TURN_RUNS, put_table, time_query};
 use crate::bench_mesh::start_mesh;
@@ -25,7 +25,7 @@ async fn measure_on(mesh: &LocalMesh, runs: u32) -> Result<Latency, Failure> {
     for client in clients.iter().cycle().take((TURN_RUNS + runs) as usize) {
         times.push(time_query(client, QUERY.into()).await?);
     }
-    let mut rows = first.sql(&Query::new(QUERY)).await?;
+    let mut rows = first.sql(&Query::new(QUERY), &JobOptions::default()).await?;
     while rows.next().await?.is_some() {}
     let job = rows.job().to_owned();
     if !first.run_report(&job).await?.counters.contains_key(ProgramReport::REUSED) {

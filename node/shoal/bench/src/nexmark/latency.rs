@@ -126,7 +126,7 @@ impl Producer {
 
     async fn time_takeover(&mut self, mesh: &mut LocalMesh) -> Result<Duration, Failure> {
         let view = ObjectName::new("live/top")?;
-        let (keeper, members) = (self.client.stream(&view).await?.keeper, self.client.status().await?.members);
+        let (keeper, members) = (self.client.stream(&view).await?.stream.keeper, self.client.status().await?.members);
         let keeper = members.into_iter().find(|member| Some(&member.id) == keeper.as_ref());
         if !keeper.is_some_and(|keeper| mesh.kill(&keeper.name)) {
             return Err(Failure::mesh("the view has no living keeper", "report this, please"));
@@ -135,7 +135,7 @@ impl Producer {
         self.client = mesh.living_client()?;
         let append = self.push(0).await?;
         while killed.elapsed() < WAIT_MAX {
-            let state = repeat_while_in_trouble(async || Ok(self.client.stream(&view).await?)).await?;
+            let state = repeat_while_in_trouble(async || Ok(self.client.stream(&view).await?.stream)).await?;
             if state.inputs.iter().all(|input| input.read >= append) {
                 return Ok(killed.elapsed());
             }

@@ -7,7 +7,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::local_mesh::LocalMesh;
 use shoal_gateway::{Client, parse_request_id};
 use shoal_host::cores;
-use shoal_types::{Format, ObjectName, Query, ViewMode};
+use shoal_types::{Format, JobOptions, ObjectName, Query, ViewMode};
 
 use super::NexmarkArgs;
 use super::events::{self, Push, SOURCE_NAMES};
@@ -99,7 +99,7 @@ async fn run_view(
     }
     let (view, sql) = (ObjectName::new(format!("{bucket}/answer"))?, in_bucket(sql));
     time_query(client, format!("CREATE MATERIALIZED VIEW '{view}' AS {sql}")).await?;
-    if client.stream(&view).await?.mode == Some(ViewMode::Recomputed) {
+    if client.stream(&view).await?.stream.mode == Some(ViewMode::Recomputed) {
         return Err(Failure::request(format!("q{query} does not run incrementally"), "report this, please"));
     }
     let began = Instant::now();
@@ -108,7 +108,7 @@ async fn run_view(
         client.append_rows(&source, Format::Arrow, parse_request_id(&number.to_string())?, push.arrow.clone()).await?;
     }
     loop {
-        let state = client.stream(&view).await?;
+        let state = client.stream(&view).await?.stream;
         if let Some(error) = state.error {
             return Err(Failure::request(format!("q{query}: {error}"), ""));
         }
@@ -118,8 +118,9 @@ async fn run_view(
         tokio::time::sleep(POLL_EVERY).await;
     }
     let time = began.elapsed();
-    let fingerprint =
-        async |sql: String| Ok::<_, Failure>(summary(client.sql(&Query::new(sql)).await?).await?.fingerprint);
+    let fingerprint = async |sql: String| {
+        Ok::<_, Failure>(summary(client.sql(&Query::new(sql), &JobOptions::default()).await?).await?.fingerprint)
+    };
     if fingerprint(format!("FROM '{view}'")).await? != fingerprint(sql.replace("EMIT ON WINDOW CLOSE", "")).await? {
         return Err(Failure::request(format!("the view of q{query} differs from its query"), "report this, please"));
     }

@@ -122,7 +122,7 @@ impl DevArgs {
         let faces: Vec<_> = faces.into_iter().filter_map(|(face, is_wanted)| is_wanted.then_some(face)).collect();
         // Dropping the mesh kills the peers, on any return path.
         let mut mesh = tokio::select! {
-            mesh = LocalMesh::start_with_faces(&options, &faces, machine_memory_bytes) => mesh?,
+            mesh = LocalMesh::start(&options, &faces, machine_memory_bytes) => mesh?,
             signal = interrupts.next() => return Err(Failure::signalled(signal)),
         };
         let outcome = self.run_with(&mut mesh, &mut interrupts).await;

@@ -83,7 +83,7 @@ impl JobCommand {
     async fn execute(self) -> Result<(), Failure> {
         match self {
             JobCommand::Ls { json, target } => {
-                let jobs = target.client()?.jobs_with_keys().await?;
+                let jobs = target.client()?.jobs().await?;
                 if json { stdout::json(&jobs) } else { list(&jobs) }
             }
             JobCommand::Show { id, json, target } => {

@@ -126,9 +126,9 @@ impl PutArgs {
         let can_go_on = puts.iter().all(|put| put.source.can_be_read_again());
         let _ = tally.expected().set(files as u64);
         let md5 = if self.md5 { ContentMd5::Kept } else { ContentMd5::Left };
-        let (options, id, resume) = (ContentOptions { format: self.format, md5 }, self.id, self.resume);
-        let (read, progress_of_all) = (self.read, progress.clone());
-        let to = Uploader { client, options, read, condition, id, resume, is_alone, progress: progress_of_all };
+        let (options, id, resume) =
+            (ContentOptions { format: self.format, md5, reading: self.read }, self.id, self.resume);
+        let to = Uploader { client, options, condition, id, resume, is_alone, progress: progress.clone() };
         let room = TransferLimit::new(self.jobs);
         let store_one = async |put: Put| {
             let _room = room.take(put.source.known_len()).await;
@@ -170,7 +170,6 @@ const RESUME_HINT: &str = "what was stored stays; run the same again with --resu
 struct Uploader {
     client: Client,
     options: ContentOptions,
-    read: Option<String>,
     condition: PutCondition,
     id: Option<RequestId>,
     resume: bool,
@@ -201,7 +200,7 @@ impl Uploader {
                 Some(pipe) => pipe.body(),
                 None => reading.open(self.progress.clone()).await?,
             };
-            self.client.put_read_as(&put.name, self.options, self.read.as_deref(), conditional.clone(), body).await
+            self.client.put(&put.name, self.options.clone(), conditional.clone(), body).await
         };
         let stored = transfer::retry_while(|| pipe.as_ref().is_none_or(Replay::rewind), send).await;
         let unknown = format!("whether '{}' was stored is unknown", put.name);

@@ -65,7 +65,7 @@ impl StatArgs {
     }
 
     async fn show_stream(&self, client: &Client, name: &ObjectName) -> Result<(), Failure> {
-        let stream = client.stream_with_owner(name).await?;
+        let stream = client.stream(name).await?;
         if self.json { stdout::json(&stream) } else { print_lines(describe(client, stream).await?) }
     }
 }

@@ -23,7 +23,7 @@ pub struct StreamsArgs {
 
 impl StreamsArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let streams = self.target.client()?.streams_with_owners().await?;
+        let streams = self.target.client()?.streams().await?;
         if self.json {
             return stdout::json(&streams);
         }

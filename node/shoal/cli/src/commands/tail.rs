@@ -49,7 +49,7 @@ impl TailArgs {
         let after = match self.last {
             None => self.after,
             Some(last) => {
-                let stream = client.stream(&name).await?;
+                let stream = client.stream(&name).await?.stream;
                 Some(stream.appends.saturating_sub(last).max(stream.dropped_appends))
             }
         };

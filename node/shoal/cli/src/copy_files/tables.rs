@@ -4,7 +4,7 @@ use futures::TryStreamExt;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_ports::BoxFuture;
 use shoal_table_guard::{Folders, ListedFile, TableGuard};
-use shoal_types::{JobOptions, Query, RemoteFile};
+use shoal_types::{JobOptions, JobTerms, Query, RemoteFile};
 
 use super::place::Place;
 use super::plan::FileCopy;
@@ -48,7 +48,8 @@ async fn digest(stores: &Stores, entry: &Place) -> Result<String, Failure> {
 async fn fingerprint_of_lines(client: &Client, file: &Place) -> Result<String, Failure> {
     let sql = format!("SELECT line FROM lines('{}')", file.text().replace('\'', "''"));
     let request = JobRequest::Sql { query: Query::new(&sql), only_reads: true };
-    let mut submission = Submission::start(Failover::new(client.clone()), request, JobOptions::default()).await?;
+    let mut submission =
+        Submission::start(Failover::new(client.clone()), request, JobOptions::default(), JobTerms::default()).await?;
     while let Some(update) = submission.next().await? {
         if let SubmissionUpdate::Update(SqlUpdate::Summary(job)) = update
             && let Some(fingerprint) = job.fingerprint

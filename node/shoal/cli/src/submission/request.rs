@@ -34,10 +34,10 @@ pub enum JobRequest {
 impl JobRequest {
     pub(super) async fn send(&self, client: &Client, job_options: &JobOptions) -> Result<Rows, ClientError> {
         match self {
-            Self::Sql { query, .. } => client.submit_sql(query, job_options).await,
+            Self::Sql { query, .. } => client.sql(query, job_options).await,
             Self::InSession { query, session, .. } => client.submit_in_session(query, session, job_options).await,
             Self::Script(script) => client.submit_script(script, job_options).await,
-            Self::Run { request, options, files } => client.submit_run(request, options, job_options, files()).await,
+            Self::Run { request, options, files } => client.run(request, options, job_options, files()).await,
             Self::Result { job } => client.job_result(job).await,
         }
     }

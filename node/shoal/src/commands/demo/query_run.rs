@@ -8,7 +8,7 @@ use shoal_cli::failure::Failure;
 use shoal_engine::AnswerReader;
 use shoal_gateway::view::JobView;
 use shoal_gateway::{Client, Rows, SqlUpdate};
-use shoal_types::Query;
+use shoal_types::{JobOptions, Query};
 
 /// A query's rows, summary and duration.
 pub(super) struct QueryRun {
@@ -20,7 +20,7 @@ pub(super) struct QueryRun {
 impl QueryRun {
     pub(super) async fn of(client: &Client, sql: &str) -> Result<Self, Failure> {
         let started = Instant::now();
-        Self::read(client.sql(&Query::new(sql)).await?, started).await
+        Self::read(client.sql(&Query::new(sql), &JobOptions::default()).await?, started).await
     }
 
     pub(super) async fn read(mut rows: Rows, started: Instant) -> Result<Self, Failure> {

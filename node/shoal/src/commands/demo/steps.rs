@@ -216,7 +216,7 @@ async fn query_with_kill(
     for _ in 0..KILLS_MAX {
         let started = Instant::now();
         let detached = JobOptions { is_detached: true, ..JobOptions::default() };
-        let id = client.submit_sql(&Query::new(JOIN), &detached).await?.job().to_owned();
+        let id = client.sql(&Query::new(JOIN), &detached).await?.job().to_owned();
         let job = await_finished_tasks(client, &id).await?;
         let victim = called(&job.coordinator);
         if job.state.is_final() || !mesh.kill(&victim) {

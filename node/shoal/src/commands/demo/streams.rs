@@ -133,7 +133,7 @@ impl Auction {
 
     async fn view(&self) -> Result<StreamView, Failure> {
         let name = ObjectName::new("live/board")?;
-        repeat_while_in_trouble(async || Ok(self.client.stream(&name).await?)).await
+        repeat_while_in_trouble(async || Ok(self.client.stream(&name).await?.stream)).await
     }
 }
 

@@ -248,7 +248,7 @@ impl Session {
         let client = self.mesh().filter(|_| are_on_mesh).ok_or_else(|| JobFlags::needs_mesh("--detach"))?;
         let request = JobRequest::Script(Query { task_memory_bytes: self.task_memory, ..Query::new(script) });
         let failover = Failover::new(client.clone());
-        Ok(Submission::start_with(failover, request, options, self.terms.clone()).await?.job().to_owned())
+        Ok(Submission::start(failover, request, options, self.terms.clone()).await?.job().to_owned())
     }
 
     /// Cancels the running job. A COMMIT goes on.
@@ -357,7 +357,7 @@ impl Session {
         };
         let mut terms = self.terms.clone();
         terms.is_fresh |= self.is_next_fresh.swap(false, Ordering::Relaxed);
-        Submission::start_with(failover.clone(), request, options, terms).await
+        Submission::start(failover.clone(), request, options, terms).await
     }
 
     fn query(&self, statement: &ScriptStatement, is_on_mesh: bool) -> Query {

@@ -99,7 +99,7 @@ impl FaceArgs {
                 address: self.s3,
                 always_tls: false,
                 serve: Box::new(move |listener, running| {
-                    listener.serve(shoal_s3::router_for_hosts(running.peer.clone(), &own_names), Limits::default())
+                    listener.serve(shoal_s3::router(running.peer.clone(), &own_names), Limits::default())
                 }),
             },
             Face {
@@ -121,12 +121,8 @@ impl FaceArgs {
                         LocalAccess::Owner => shoal_spark::LoopbackAccess::Owner,
                     };
                     Box::new(move |listener, running| {
-                        let router = shoal_spark::router_with_streams(
-                            running.peer.clone(),
-                            access,
-                            running.connector(),
-                            running.programs(),
-                        );
+                        let router =
+                            shoal_spark::router(running.peer.clone(), access, running.connector(), running.programs());
                         listener.serve_over(shoal_listener::Protocol::Http2, router, shoal_spark::limits())
                     })
                 },

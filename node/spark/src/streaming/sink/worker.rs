@@ -44,7 +44,7 @@ struct NoInputs;
 /// Returns what runs programs here, if the peer's owner and the caller's key allow that.
 pub(super) fn allowed_programs(context: &StreamContext) -> Result<&Arc<dyn Programs>> {
     context.runner.peer.check_exec()?;
-    context.host.service.stream_ports.get().and_then(|ports| ports.programs.as_ref()).ok_or_else(|| {
+    context.host.service.stream_ports.programs.as_ref().ok_or_else(|| {
         let hint = format!("start it with --allow-exec; {ELSEWHERE}");
         Error::invalid("this peer runs no programs, and so no function of foreachBatch", hint)
     })

@@ -128,7 +128,7 @@ impl KafkaSource {
             (None, Some(connector)) => connector.read(&self.endpoint, self.fetched.clone()).await?,
             (None, None) => return Err(Error::bug("a source was not opened")),
         };
-        let fetch = reader.fetch_whole().await?;
+        let fetch = reader.fetch().await?;
         self.reader = Some(reader.into());
         Ok(fetch)
     }

@@ -65,8 +65,7 @@ impl Conversation {
             let is_whole = Box::new(move |bytes: &[u8]| end.push(bytes));
             let program = self.program(runner, partition);
             let needs = self.pipe.needs.or(&runner.io.terms().needs);
-            let mut answer =
-                runner.programs()?.ask_with(program, needs, is_fresh, Arc::clone(&runner.io), input, is_whole);
+            let mut answer = runner.programs()?.ask(program, needs, is_fresh, Arc::clone(&runner.io), input, is_whole);
             match answer.next().await {
                 Some(Err(Error::NotReady { .. })) if !is_fresh => is_fresh = true,
                 Some(Err(error)) => return Err(self.failure(error)),

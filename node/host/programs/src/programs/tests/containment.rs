@@ -166,7 +166,7 @@ fn folders_without_permissions_are_removed_and_links_in_them_are_not_followed() 
         fs::set_permissions(folder, fs::Permissions::from_mode(mode)).unwrap();
     }
     assert!(fs::remove_dir_all(&left).is_err());
-    LocalPrograms::new(&programs).unwrap();
+    LocalPrograms::new(&programs, ProgramOffer::default()).unwrap();
     assert!(!left.exists());
     assert_eq!(fs::metadata(&outside).unwrap().permissions().mode() & 0o777, 0o555);
 }

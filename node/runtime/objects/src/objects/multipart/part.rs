@@ -90,8 +90,9 @@ impl Objects {
             return Err(Error::invalid(format!("an upload has no part {number}"), hint));
         }
         let md5 = if md5 == ContentMd5::Left { ContentMd5::Kept } else { md5 };
-        let (stored, lease) =
-            self.take_in(&upload.name, ContentOptions { format: Some(Format::Bytes), md5 }, None, body).await?;
+        let (stored, lease) = self
+            .take_in(&upload.name, ContentOptions { format: Some(Format::Bytes), md5, reading: None }, body)
+            .await?;
         let part = Part { number, checksum: None, content: stored.manifest };
         Ok(StagedPart { upload: upload.id, name: upload.name.clone(), part, lease })
     }

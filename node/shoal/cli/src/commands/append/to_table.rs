@@ -12,7 +12,7 @@ use shoal_gateway::view::JobStateView;
 use shoal_gateway::{Client, ClientError, SqlUpdate};
 use shoal_ports::STAGING_FOLDER;
 use shoal_runtime::{ContentOptions, PutCondition};
-use shoal_types::{Error, Format, JobOptions, ObjectName, Query, RequestId};
+use shoal_types::{Error, Format, JobOptions, JobTerms, ObjectName, Query, RequestId};
 
 use super::to_source::{format_of_name, read_in_background};
 use crate::failover::Failover;
@@ -148,7 +148,8 @@ pub(super) async fn answer(
     options: JobOptions,
 ) -> Result<Vec<RecordBatch>, SubmissionError> {
     let request = JobRequest::Sql { query: Query::new(sql), only_reads };
-    let (mut submission, mut frames) = (Submission::start(failover, request, options).await?, vec![]);
+    let (mut submission, mut frames) =
+        (Submission::start(failover, request, options, JobTerms::default()).await?, vec![]);
     while let Some(update) = submission.next().await? {
         match update {
             SubmissionUpdate::Update(SqlUpdate::Frame(frame)) => frames.extend_from_slice(&frame),

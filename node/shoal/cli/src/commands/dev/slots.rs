@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::{FutureExt, select_ok};
 use shoal_gateway::{Client, ClientError};
-use shoal_types::{LiveKind, Query};
+use shoal_types::{JobOptions, LiveKind, Query};
 use tokio::time::timeout;
 
 use crate::interrupt::say;
@@ -21,8 +21,8 @@ pub(super) async fn release(gateways: &[String]) {
         return;
     }
     let Ok(Ok(((client, streams), _))) = timeout(LIST_TIME_MAX, select_ok(asked)).await else { return };
-    for source in streams.iter().filter(|it| it.kind == LiveKind::Source && it.connector.as_deref() == Some("postgres"))
-    {
+    let streams = streams.iter().map(|it| &it.stream);
+    for source in streams.filter(|it| it.kind == LiveKind::Source && it.connector.as_deref() == Some("postgres")) {
         let cause = match timeout(DROP_TIME_MAX, drop_source(&client, &source.name)).await {
             Ok(Ok(())) => continue,
             Ok(Err(error)) => format!("{error}; {}", error.hint()),
@@ -33,7 +33,9 @@ pub(super) async fn release(gateways: &[String]) {
 }
 
 async fn drop_source(client: &Client, name: &str) -> Result<(), ClientError> {
-    let mut rows = client.sql(&Query::new(format!("DROP SOURCE '{}' CASCADE", name.replace('\'', "''")))).await?;
+    let mut rows = client
+        .sql(&Query::new(format!("DROP SOURCE '{}' CASCADE", name.replace('\'', "''"))), &JobOptions::default())
+        .await?;
     while rows.next().await?.is_some() {}
     Ok(())
 }

@@ -10,7 +10,7 @@ use arrow::util::display::array_value_to_string;
 use futures::{StreamExt, stream};
 use shoal_gateway::view::StatusView;
 use shoal_gateway::{Client, SqlUpdate};
-use shoal_types::Query;
+use shoal_types::{JobOptions, Query};
 
 use super::findings::{Finding, Grade};
 use crate::units;
@@ -63,7 +63,7 @@ async fn old_bytes(client: &Client, folder: &str) -> u64 {
 
 /// `None` if the peer has no engine, or the key no right.
 async fn answer(client: &Client, sql: String) -> Option<Vec<RecordBatch>> {
-    let (mut rows, mut stream) = (client.sql(&Query::new(sql)).await.ok()?, Vec::new());
+    let (mut rows, mut stream) = (client.sql(&Query::new(sql), &JobOptions::default()).await.ok()?, Vec::new());
     while let Some(update) = rows.next().await.ok()? {
         if let SqlUpdate::Frame(frame) = update {
             stream.extend_from_slice(&frame);

@@ -117,7 +117,7 @@ impl AdoptArgs {
 
 impl OwnedWork {
     async fn of(client: &Client, key: &KeyName) -> Result<Self, Failure> {
-        let (streams, jobs) = futures::future::try_join(client.streams_with_owners(), client.jobs_with_keys()).await?;
+        let (streams, jobs) = futures::future::try_join(client.streams(), client.jobs()).await?;
         let streams = streams.into_iter().filter(|it| it.owner.as_deref() == Some(key.as_str()));
         let jobs = jobs.into_iter().filter(|it| {
             it.key.as_deref() == Some(key.as_str())
