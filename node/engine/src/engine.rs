@@ -142,7 +142,6 @@ impl Engine {
     }
 
     /// Begins to build the functions and the session that the first query needs, on the engine's threads.
-    #[doc(hidden)]
     pub fn warm_up(&self) {
         let (Some(threads), worker) = (&self.threads, Arc::clone(&self.worker)) else { return };
         threads.tasks.spawn(async move { worker.planner.prepare_session() });
@@ -150,7 +149,6 @@ impl Engine {
     }
 
     /// Counts the plans of stages that tasks have decoded.
-    #[doc(hidden)]
     pub fn decoded_plans(&self) -> u64 {
         self.worker.decoded_plans.load(std::sync::atomic::Ordering::Relaxed)
     }

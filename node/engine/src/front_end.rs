@@ -56,7 +56,6 @@ pub trait FrontEnd: Send + Sync {
     fn parse(&self, bytes: &[u8]) -> Result<Box<dyn ParsedQuery>>;
 
     /// Returns the query of a name that it has defined, given the content of its definition.
-    #[doc(hidden)]
     fn stored_query(&self, _: &str) -> Option<Result<QuerySource>> {
         None
     }
@@ -82,7 +81,6 @@ pub trait ParsedQuery: Send + Sync {
     }
 
     /// Whether it calls a model: a program whose cost is in rows. Its scans then have a task for each file.
-    #[doc(hidden)]
     fn calls_models(&self) -> bool {
         false
     }
@@ -94,25 +92,21 @@ pub trait ParsedQuery: Send + Sync {
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan>;
 
     /// Whether a text column has the meaning that its reader found. Else it is text like any other.
-    #[doc(hidden)]
     fn heeds(&self, column: &SpelledColumn) -> bool {
         !column.is_plain() && !column.is_stored
     }
 
     /// Whether strings that spell one date in a local way are one key, however the query uses their column.
-    #[doc(hidden)]
     fn merges_equal_dates(&self) -> bool {
         false
     }
 
     /// Whether its values meet by Shoal's table of conversions, and its answer tells the spellings of its columns.
-    #[doc(hidden)]
     fn converts_types(&self) -> bool {
         false
     }
 
     /// Completes the plan, once the engine has settled how it reads the text columns of files.
-    #[doc(hidden)]
     fn finish(&self, plan: LogicalPlan, _: &SessionState) -> DfResult<LogicalPlan> {
         Ok(plan)
     }
@@ -123,7 +117,6 @@ pub trait ParsedQuery: Send + Sync {
     }
 
     /// Returns the id under which the rows are kept for later queries. The answer then says where they are.
-    #[doc(hidden)]
     fn keeps(&self) -> Option<&crate::KeptId> {
         None
     }
@@ -140,13 +133,11 @@ pub trait ParsedQuery: Send + Sync {
     }
 
     /// Returns what the write says of its table besides the rows.
-    #[doc(hidden)]
     fn table_options(&self) -> TableOptions {
         TableOptions::default()
     }
 
     /// Returns one of the queries of a [change](TableOptions::change). It remembers the definition for the next.
-    #[doc(hidden)]
     fn change_query(&self, _: &QueryPart, _: Option<&TargetDefinition>) -> Result<Option<QuerySource>> {
         Ok(None)
     }

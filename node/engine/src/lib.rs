@@ -52,7 +52,6 @@ mod catalog;
 mod config;
 mod engine;
 mod front_end;
-#[doc(hidden)]
 pub mod internals;
 mod kept_rows;
 mod live;
@@ -72,34 +71,26 @@ pub use front_end::{
     FileChooser, FrontEnd, FrontEndFunctions, ParsedQuery, QueryEvaluator, TableRequest, WriteCodec, WriteFormat,
     WriteMode, WriteRequest, declared_schema, table_files,
 };
-#[doc(hidden)]
 pub use kept_rows::{KeptId, KeptRows};
-#[doc(hidden)]
 pub use planner::stored_csv_options;
-#[doc(hidden)]
 pub use planner::stream_request::{DeltaHead, NewFileInfo, STREAM_FOLDER, StreamRequest};
-#[doc(hidden)]
 pub use planner::{Arrangement, is_deep_expression, split_deep_projections};
 pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;
-#[doc(hidden)]
 pub use shoal_arrow::wall_clock;
 pub use shoal_database::{
     DatabaseAccess, DatabaseRoute, DatabaseUrl, DatabaseWrite, IfTableExists, PostgresSources, seal_password,
 };
-#[doc(hidden)]
 pub use shoal_delta::{BatchLimit, DeltaPosition, DeltaSlice, RemovalPolicy};
 pub use shoal_exec::programs::{Pipe, PipeMode};
 pub use shoal_sql::{
     Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableVersion, TableWrite, is_database_url,
     is_ended, statements,
 };
-#[doc(hidden)]
 pub use shoal_sql::{Session as SqlSession, TransactionControl};
 pub use shoal_tables::chunker::{CutLimits, cutter};
-#[doc(hidden)]
 pub use shoal_tables::json::check_objects as check_json_objects;
 pub use shoal_tables::scan::{Encoding, RecordEnd, RecordSyntax, arrow_batches, arrow_schema};
 pub use shoal_tables::table::{ReadOptions, partition_pairs};
@@ -107,7 +98,6 @@ pub use statements::{CatalogChange, catalog_folder, schema_drop_check};
 pub use tpch::{TPCH_TABLES, tpch_query};
 
 /// What Spark's front end needs to change and describe tables. Any release may change these items.
-#[doc(hidden)]
 pub use {
     catalog::{EntryFacts, EntryLookup},
     front_end::{ChangeShape, TableOptions, partition_columns},

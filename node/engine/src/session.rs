@@ -216,7 +216,6 @@ pub fn plain_session(threads: NonZeroUsize) -> SessionContext {
 /// Runs a statement in a [`plain_session`], and returns its rows.
 ///
 /// The future is boxed so that DataFusion's SQL planner is compiled here, and not again in the crate that polls it.
-#[doc(hidden)]
 #[inline(never)]
 pub fn plain_query<'a>(session: &'a PlainSession, sql: &'a str) -> BoxFuture<'a, DfResult<Vec<RecordBatch>>> {
     Box::pin(async move { session.sql(sql).await?.collect().await })

@@ -19,7 +19,6 @@ pub use mesh_peer::MeshPeer;
 pub use shoal_mesh::host::{
     DiskOptions, Network, OsRng, cores, host_name, machine, memory_bytes, open_disk, open_store, slots, this_machine,
 };
-#[doc(hidden)]
 pub use shoal_programs::LocalPrograms;
 pub use shoal_programs::{ProgramOffer, end_programs};
 pub use shoal_remote::{Allowed, RemoteConfig};

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use shoal_mesh::host::{DiskOptions, Network, cores, memory_bytes, open_disk, open_store, this_machine};
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{ready_layout, remembered_secrets};
-use shoal_types::{Layout, PeerInfo, Result, RoleChange, SecretText};
+use shoal_types::{PeerInfo, Result, RoleChange, SecretText};
 
 use crate::start::{Parts, RunningPeer, engine_config};
 

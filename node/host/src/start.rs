@@ -11,7 +11,7 @@ use shoal_mesh::host::{MemoryShares, Network, PeerParts, StartedPeer, SystemPort
 use shoal_messages::Capabilities;
 use shoal_ports::{Clock, Compute, LocalFiles, Programs, Store};
 use shoal_programs::{LocalPrograms, ProgramOffer};
-use shoal_remote::{Allowed, Remote, RemoteConfig};
+use shoal_remote::{Remote, RemoteConfig};
 use shoal_runtime::Peer;
 use shoal_tasks::DispatchingCompute;
 use shoal_types::{PeerInfo, Result, RoleChange};
@@ -51,13 +51,11 @@ pub struct RunningPeer {
 
 impl RunningPeer {
     /// Its way to brokers. It checks what the peer's owner allows, and no key.
-    #[doc(hidden)]
     pub fn connector(&self) -> Arc<dyn shoal_ports::Connector> {
         self.connector.clone()
     }
 
     /// What runs its programs, if its owner allows them. It checks no key.
-    #[doc(hidden)]
     pub fn programs(&self) -> Option<Arc<dyn Programs>> {
         self.programs.clone()
     }

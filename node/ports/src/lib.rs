@@ -35,7 +35,6 @@ pub use connector::{
 };
 pub use disk::{Disk, DiskFile};
 pub use futures::future::BoxFuture;
-#[doc(hidden)]
 pub use output_selection::{BUCKETS_AT_ONCE_MAX, OutputSelection};
 pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs};
 pub use remote::{CredentialSource, RemoteFolder, RemoteStores};

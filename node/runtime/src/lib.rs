@@ -46,9 +46,7 @@ mod transfers;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use actors::error_kind::error_kind;
-#[doc(hidden)]
 pub use actors::named::{
     ActorAnswer, ActorRequest, ActorRunner, ActorWork, HoldReport, ShippedActorRunner, TurnInput, TurnOutput,
 };
@@ -58,37 +56,27 @@ pub use admin::disaster::{RecoveryCommand, RecoveryReport, RecoveryUpdate};
 pub use admin::doctor::Examination;
 pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};
-#[doc(hidden)]
 pub use jobs::record::session_record::SessionRecord;
-#[doc(hidden)]
 pub use jobs::submission::query_source::query_rows_folder;
-#[doc(hidden)]
 pub use jobs::submission::shipping::PackedShipment;
-#[doc(hidden)]
 pub use jobs::worker::shipments::ShipmentHost;
 pub use jobs::worker::waiters::WAITERS_PER_SLOT;
 pub use keys::scratch::scratch_folder;
 pub use node::peer::Peer;
 pub use node::peer::jobs::JobListOptions;
 pub use node::peer::keys::AdoptedWork;
-#[doc(hidden)]
 pub use node::peer::temporary::{HeldChunks, TemporaryStore};
 pub use remote::RemoteCacheUsage;
-#[doc(hidden)]
 pub use shoal_actor::DeadLetterAction;
 pub use shoal_cluster::common::background::LoopStatus;
-#[doc(hidden)]
 pub use shoal_cluster::common::background::record_round;
 pub use shoal_cluster::common::config::{Bounds, PeerConfig, Timing};
-#[doc(hidden)]
 pub use shoal_cluster::common::fault_injection::InjectedMemberBug;
 pub use shoal_cluster::common::fault_injection::{InjectedBug, UnknownBug};
 pub use shoal_cluster::common::gauge::Gauge;
 pub use shoal_cluster::common::meters::{Counter, Durations, Meters};
 pub use shoal_cluster::common::shutdown::StopReason;
-#[doc(hidden)]
 pub use shoal_cluster::consensus::witness_note::HistoryVerdict;
-#[doc(hidden)]
 pub use shoal_cluster::layout::persistence::{excluding_recovery, forget_recovery};
 pub use shoal_cluster::layout::persistence::{ready_guest, ready_invited, ready_layout, remembered_layout};
 pub use shoal_cluster::layout::placement_report::PlacementReport;
@@ -97,11 +85,9 @@ pub use shoal_cluster::membership::role::{remembered_name, remembered_role};
 pub use shoal_cluster::membership::secrets::{is_remembered_secret, remembered_secrets};
 pub use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
 pub use shoal_objects::metadata::history::ObjectHistory;
-#[doc(hidden)]
 pub use shoal_objects::metadata::system_record::SystemRecord;
 pub use shoal_objects::metadata::version_id::VersionId;
 pub use shoal_objects::metadata::versions::NoncurrentVersion;
-#[doc(hidden)]
 pub use shoal_objects::objects::backup::{BackupPage, BackupRecord, RecordClass};
 pub use shoal_objects::objects::bucket_records::BucketRemoval;
 pub use shoal_objects::objects::multipart::Upload;
@@ -114,7 +100,6 @@ pub use shoal_objects::objects::unpublished::UnpublishedObject;
 pub use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 pub use shoal_ports::{DescriptionDetail, SourceDescription};
 pub use streams::append::APPEND_BYTES_MAX;
-#[doc(hidden)]
 pub use streams::restore::RestoredStream;
 pub use streams::status::LiveReport;
 pub use streams::tail::LogRows;

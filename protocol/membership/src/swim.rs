@@ -367,7 +367,6 @@ impl Swim {
     }
 
     /// Injects a bug, for the simulator to find: every report of a death counts.
-    #[doc(hidden)]
     pub fn believe_all_deaths(&mut self) {
         self.suspects.believes_all = true;
     }

@@ -56,7 +56,7 @@ impl BuildRule {
         }
     }
 
-    /// The front end of a job of this task. For [`BuildRule::Any`] it is the one that release 0.5.0 uses.
+    /// The front end of a job of this task.
     pub fn front_end(&self, task: &Capability) -> String {
         let (kind, builds) = match self {
             Self::Any => return task.as_str().to_owned(),

@@ -113,7 +113,7 @@ impl fmt::Display for Capability {
 }
 
 impl Capabilities {
-    /// Those of the binary `shoal`, and of every peer before 0.5.0.
+    /// Those of the binary `shoal`.
     pub fn stock() -> Self {
         Self::from_iter([Capability::engine()])
     }

@@ -49,6 +49,5 @@ mod quorum;
 mod simulation;
 
 pub use acceptor::{Acceptor, Change};
-#[doc(hidden)]
 pub use proposal::ChosenValue;
 pub use proposal::{Action, Decision, Ending, Failure, IsBuiltOn, Outcome, Proposal};

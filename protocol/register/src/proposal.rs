@@ -286,7 +286,6 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
     }
 
     /// Forgets what it has sent: an injected bug, to test that checkers find it.
-    #[doc(hidden)]
     pub fn forget(&mut self) {
         self.attempts = Attempts::default();
     }

@@ -1,6 +1,6 @@
 //! What users are told about a live name.
 
-use shoal_types::{InputStatus, Live, LiveKind, LiveStatus, ObjectName, Run, ViewMode};
+use shoal_types::{InputStatus, Live, LiveKind, LiveStatus, ObjectName, PlannerVersion, Run, ViewMode};
 
 use crate::FeedState;
 use crate::step::check_input;
@@ -43,6 +43,7 @@ pub fn status(name: &ObjectName, live: &Live, inputs: &[Option<&Live>], now_us: 
         kind: definition.kind,
         mode: definition.mode,
         why_recomputed: definition.why_recomputed.clone(),
+        has_earlier_rules: definition.kind == LiveKind::View && definition.planner_version < PlannerVersion::CURRENT,
         statement: definition.statement.clone(),
         columns: definition.columns.clone(),
         connector: definition.connector().map(str::to_owned),

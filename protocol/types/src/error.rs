@@ -19,13 +19,28 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 pub enum Error {
     /// The request is not valid: a name, an option, a query.
     #[error("{what}")]
-    Invalid { what: String, hint: String, code: Option<ErrorCode> },
+    Invalid {
+        what: String,
+        hint: String,
+        #[serde(deserialize_with = "code::known")]
+        code: Option<ErrorCode>,
+    },
     /// It does not exist.
     #[error("{what}")]
-    NotFound { what: String, hint: String, code: Option<ErrorCode> },
+    NotFound {
+        what: String,
+        hint: String,
+        #[serde(deserialize_with = "code::known")]
+        code: Option<ErrorCode>,
+    },
     /// A conditional write found another version.
     #[error("'{name}' is not what was expected: {found}")]
-    Conflict { name: String, found: String, code: Option<ErrorCode> },
+    Conflict {
+        name: String,
+        found: String,
+        #[serde(deserialize_with = "code::known")]
+        code: Option<ErrorCode>,
+    },
     /// User data that is not valid in its format.
     #[error("{object}: {what}")]
     BadData { object: String, what: String, hint: String },

@@ -150,8 +150,7 @@ id!(
 );
 
 impl RequestId {
-    /// The prefix of ids that a peer draws. Earlier builds use another one, and treat these
-    /// like any other id.
+    /// The prefix of ids that a peer draws.
     const DRAWN: [u8; 8] = *b"drawn-id";
 
     /// Stands for any write without an id.

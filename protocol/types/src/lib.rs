@@ -38,7 +38,6 @@ mod settings;
 mod slice;
 mod streams;
 mod transfer;
-#[doc(hidden)]
 pub mod units;
 mod usage;
 pub mod wire;

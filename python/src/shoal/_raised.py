@@ -28,14 +28,14 @@ _PLACE_WITHOUT_SOURCE = re.compile(r'^  File "(.+)", line (\d+), in (.+)\n(?!   
 _NOTE = re.compile(r"^(overdue task: [\w+/=]+|…?[\w+/=]{1000,})$\n?", re.MULTILINE)
 #: How a peer calls a process of the worker.
 _PROCESS = re.compile(r"^map 'export PYTHONHASHSEED.*' on partition \d+")
-#: What helps in Python, for the option of the command that a hint names.
-_HINTS = {
-    "--memory": "if it needs more: shoal.connect(memory=BYTES)",
-    "--max-output": "have it return less at a time",
-    "--output": "store it: .save(FOLDER)",
-    "--overwrite": "name another folder, or replace what is there with overwrite=True",
-    "goes along by --file": "",
-    "--file": "name the Python of the peers: shoal.connect(python=PATH)",
+#: What helps in Python, by error code. The peer's hints name options of the command.
+_HINTS: dict[str | None, str] = {
+    "memory_limit": "if it needs more: shoal.connect(memory=BYTES)",
+    "output_limit": "have it return less at a time",
+    "answer_lost": "store it: .save(FOLDER)",
+    "output_exists": "name another folder, or replace what is there with overwrite=True",
+    "task_failed": "",
+    "command_not_found": "name the Python of the peers: shoal.connect(python=PATH)",
 }
 
 
@@ -73,8 +73,7 @@ def explained(error: Error, function: Function) -> Error:
     message = _PROCESS.sub(
         lambda _: f"the process of '{function.name}'", PRINTED_LINE.sub(r"\3", _NOTE.sub("", error.message))
     )
-    hint = next((hint for option, hint in _HINTS.items() if option in error.hint), error.hint)
-    return reworded(error, message, hint)
+    return reworded(error, message, _HINTS.get(error.code, error.hint))
 
 
 def exception_of(error: Error, function: Function) -> BaseException | None:

@@ -71,8 +71,6 @@ _TRANSIENT = {
 }  # fmt: skip
 #: These outcomes say nothing of how long a call takes.
 _UNTIMED = Outcome.DIED, Outcome.LOST
-#: Said of results that were lost on their way, where the calls gave others when made again.
-_OTHER_RESULTS = "the answer was lost in the middle"
 
 
 class Calls:
@@ -388,7 +386,7 @@ class Calls:
     def _fail(self, calls: list[Call], error: Error, watch: Gathered) -> None:
         """Sends calls again that may do better; the others fail."""
         reason = refusal_of(error)
-        is_transient = error.kind in _TRANSIENT or _OTHER_RESULTS in error.message
+        is_transient = error.kind in _TRANSIENT or error.code == "answer_lost"
         retries = max(call._retries for call in calls)
         if reason is None and is_transient and retries < RETRIES_MAX:
             for call in calls:

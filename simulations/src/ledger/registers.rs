@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use shoal_types::{Ballot, ChunkId, NameValue, ObjectName, RegisterEntry, RegisterKey, wire};
+use shoal_types::{Ballot, ChunkId, NameValue, ObjectName, RegisterEntry, RegisterKey};
 
 use crate::host::HostId;
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use shoal_ports::{RegisterPut, Store, StoreUsage};
 use shoal_types::{
     Ballot, ChunkId, DiskState, HashedChunk, Layout, PeerId, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan,
-    ReplicationFactor, Result, wire,
+    ReplicationFactor, Result,
 };
 
 use crate::disk::chunk_at;

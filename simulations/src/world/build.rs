@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_store::{LocalStore, StoreConfig};
-use shoal_types::{Layout, Member, MeshId, PeerId, PlacementRule, Result, wire};
+use shoal_types::{Layout, Member, MeshId, PeerId, PlacementRule, Result};
 
 use super::{World, WorldConfig};
 use crate::compute::Slowness;

@@ -24,43 +24,23 @@
 //!
 //! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
-#[doc(hidden)]
 pub mod allowance;
-#[doc(hidden)]
 pub mod answer_reader;
-#[doc(hidden)]
 pub mod async_methods;
-#[doc(hidden)]
 pub mod batches;
-#[doc(hidden)]
 pub mod bloom;
-#[doc(hidden)]
 pub mod dictionary;
-#[doc(hidden)]
 pub mod error;
-#[doc(hidden)]
 pub mod fingerprint;
-#[doc(hidden)]
 pub mod floats;
-#[doc(hidden)]
 pub mod function_names;
-#[doc(hidden)]
 pub mod kernels;
-#[doc(hidden)]
 pub mod object_pieces;
-#[doc(hidden)]
 pub mod packing;
-#[doc(hidden)]
 pub mod plan_methods;
-#[doc(hidden)]
 pub mod schema_codec;
-#[doc(hidden)]
 pub mod table_kind;
-#[doc(hidden)]
 pub mod type_names;
-#[doc(hidden)]
 pub mod value_size;
-#[doc(hidden)]
 pub mod walk;
-#[doc(hidden)]
 pub mod wall_clock;

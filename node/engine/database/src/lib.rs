@@ -15,7 +15,6 @@ mod access;
 mod connection;
 mod database_url;
 mod databases;
-#[doc(hidden)]
 pub mod internals;
 mod quoting;
 mod read;

@@ -15,9 +15,6 @@
 //!
 //! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
-#[doc(hidden)]
 pub mod exchange;
-#[doc(hidden)]
 pub mod operators;
-#[doc(hidden)]
 pub mod programs;

@@ -54,7 +54,6 @@ impl Encoding {
 }
 
 // The engine exports the type without these.
-#[doc(hidden)]
 impl Encoding {
     /// Detects the encoding from a file's first bytes.
     ///

@@ -13,8 +13,6 @@
 //!
 //! This crate is internal to Shoal: any release may change its items.
 
-#![doc(hidden)]
-
 mod at_time_zone;
 mod avg;
 mod c_math;

@@ -31,8 +31,6 @@
 //!
 //! This crate is internal to Shoal: any release may change its items.
 
-#![doc(hidden)]
-
 mod analyzer;
 mod barriers;
 mod bounded_inlining;

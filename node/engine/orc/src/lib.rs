@@ -10,8 +10,6 @@
 //!
 //! This crate is internal to Shoal: any release may change its items.
 
-#![doc(hidden)]
-
 mod budget;
 mod column;
 mod compression;

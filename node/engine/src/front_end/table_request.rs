@@ -116,7 +116,6 @@ impl TableRequest {
     }
 
     /// Narrows the request for a Delta table to the files of one micro-batch.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_slice(self, slice: shoal_delta::DeltaSlice) -> Self {
         Self { is_delta: true, optional: Some(OptionalTable::Slice(slice)), ..self }

@@ -44,7 +44,6 @@ pub fn lines_above_rows(reading: &str) -> Result<(Option<bool>, usize)> {
 }
 
 /// Parses stored CSV options, for the command line.
-#[doc(hidden)]
 pub fn stored_csv_options(reading: &str) -> Result<CsvOptions> {
     parse_options(TableKind::Csv, reading).map(ReadOptions::into_csv)
 }

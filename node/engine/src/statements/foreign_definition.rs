@@ -53,7 +53,7 @@ pub(super) async fn plan(catalog: &Catalog<'_>, source: &QuerySource) -> Result<
     }
     let view = ViewDefinition {
         awaits_decision: false,
-        // Earlier releases do not parse these words, and so cannot read the clauses as their own.
+        // These words keep Spark's clauses from being read as Shoal's own.
         statement: format!("{text} {}{clauses}", if is_opaque { "LANGUAGE SPARK " } else { "" }),
         is_external,
         comment,

@@ -25,27 +25,16 @@
 //!
 //! This crate is internal to Shoal and may change in any release. Use `shoal-engine` instead.
 
-#[doc(hidden)]
 pub mod chunker;
-#[doc(hidden)]
 pub use shoal_formats::csv;
-#[doc(hidden)]
 pub mod delta_scan;
-#[doc(hidden)]
 pub mod intake;
-#[doc(hidden)]
 pub mod json;
-#[doc(hidden)]
 pub mod parquet_scan;
-#[doc(hidden)]
 pub mod scan;
-#[doc(hidden)]
 pub mod snapshot;
-#[doc(hidden)]
 pub mod spelling;
-#[doc(hidden)]
 pub mod table;
-#[doc(hidden)]
 pub mod workbook;
 
 /// Returns the SQL functions that read files' values: those for JSON, and those that tables and the planner call.

@@ -26,7 +26,6 @@ mod header_rewrite;
 mod health;
 mod history;
 mod hosts;
-#[doc(hidden)]
 pub mod internals;
 mod limits;
 mod names;

@@ -47,7 +47,6 @@ impl Client {
     }
 
     /// Retries or drops dead letters, and returns the number that the actor had.
-    #[doc(hidden)]
     pub async fn resolve_dead_letters(&self, name: &str, ids: Vec<u64>, action: DeadLetterAction) -> Result<u64> {
         let request = self.request(Method::POST, self.object_url("dead-letters", &shoal_actor::check_name(name)?));
         let FoundView { found } =
@@ -56,9 +55,8 @@ impl Client {
     }
 
     /// Places, renews or releases a hold on the background work of actors.
-    #[doc(hidden)]
     pub async fn change_actor_holds(&self, change: &HoldChange) -> Result<HoldReport> {
-        let request = self.request(Method::POST, self.url(&["actor-holds"])).json(change);
+        let request = self.request(Method::POST, self.same_release_url("actor-holds")).json(change);
         self.parse(self.send(request.timeout(ANSWER_TIME_MAX)).await?).await
     }
 

@@ -17,14 +17,13 @@ const PAGE_BYTES_MAX: usize = 1 << 30;
 
 impl Client {
     /// The records of a span after `after`.
-    #[doc(hidden)]
     pub async fn backup_page(
         &self,
         span: &RegisterSpan,
         after: Option<&RegisterPlace>,
         with_secrets: bool,
     ) -> Result<BackupPage> {
-        let mut url = self.backup_url();
+        let mut url = self.same_release_url("backup");
         url.query_pairs_mut()
             .append_pair("kind", &format!("{:?}", span.kind))
             .append_pair("prefix", &span.prefix)
@@ -35,14 +34,13 @@ impl Client {
     }
 
     /// Restores a record, with the bytes of its chunks in order.
-    #[doc(hidden)]
     pub async fn restore_record(
         &self,
         record: &BackupRecord,
         chunks: BoxStream<'static, shoal_types::Result<Bytes>>,
         is_without_keys: bool,
     ) -> Result<()> {
-        let mut url = self.backup_url();
+        let mut url = self.same_release_url("backup");
         if is_without_keys {
             url.query_pairs_mut().append_pair("without_keys", "true");
         }
@@ -55,9 +53,9 @@ impl Client {
         self.send_while(request, &|| sent.load(Ordering::Relaxed)).await.map(drop)
     }
 
-    /// Records hold stored values, so both ends must know the same formats.
-    fn backup_url(&self) -> Url {
-        let mut url = self.url(&["backup"]);
+    /// Returns the URL of a route that only a peer with the same version of stored values may answer.
+    pub(super) fn same_release_url(&self, route: &str) -> Url {
+        let mut url = self.url(&[route]);
         url.query_pairs_mut().append_pair("format", &shoal_stored::VERSION.to_string());
         url
     }

@@ -39,14 +39,13 @@ impl Client {
         self.parse(self.send(request).await?).await
     }
 
-    /// Returns the median of the members' clocks, in ms since the epoch. The peer must run 0.6.0 or later.
+    /// Returns the median of the members' clocks, in ms since the epoch.
     pub async fn mesh_time_ms(&self) -> Result<u64> {
         let reply: TimeReply = self.fetch(Method::GET, self.url(&["time"])).await?;
         Ok(reply.now_ms)
     }
 
-    /// Returns the answer of `GET /v1/platforms`. The peer must run 0.6.0 or later.
-    #[doc(hidden)]
+    /// Returns the answer of `GET /v1/platforms`.
     pub async fn program_platforms(&self) -> Result<serde_json::Value> {
         self.fetch(Method::GET, self.url(&["platforms"])).await
     }

@@ -10,7 +10,7 @@ use shoal_types::{AppendReceipt, Error, Format, ObjectName, RequestId};
 use super::{Client, ProgressStream, Result};
 use crate::log_parts::{self, PartDecoder};
 use crate::routes::WatchRequest;
-use crate::view::{OwnedStreamView, StreamView};
+use crate::view::OwnedStreamView;
 use crate::{APPEND_ID_HEADER, FORMAT_HEADER};
 
 impl Client {

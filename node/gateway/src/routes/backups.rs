@@ -73,12 +73,12 @@ pub(crate) async fn restore(
 }
 
 /// Refuses a client whose latest version of stored values is not this peer's.
-fn check_format(format: u8) -> Result<(), Error> {
+pub(super) fn check_format(format: u8) -> Result<(), Error> {
     let hint = match format.cmp(&shoal_stored::VERSION) {
         Ordering::Equal => return Ok(()),
         Ordering::Less => "upgrade the shoal command to that release",
         Ordering::Greater => "upgrade this peer",
     };
     let release = env!("CARGO_PKG_VERSION");
-    Err(Error::invalid(format!("backups and restores need a client of the peer's release, which is {release}"), hint))
+    Err(Error::invalid(format!("this request needs a client of the peer's release, which is {release}"), hint))
 }

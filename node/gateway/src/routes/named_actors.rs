@@ -191,12 +191,23 @@ pub(crate) async fn resolve_dead_letters(
     Ok(Json(FoundView { found: peer.resolve_dead_letters(&name, ids, action).await? }))
 }
 
+#[derive(Deserialize)]
+pub(crate) struct HoldsQuery {
+    #[serde(default)]
+    format: u8,
+}
+
+impl RouteParameters for HoldsQuery {
+    const USAGE: &'static [&'static str] = &["format=N"];
+}
+
 pub(crate) async fn change_holds(
-    _: QueryString<NoParameters>,
+    QueryString(query): QueryString<HoldsQuery>,
     AsCaller(peer): AsCaller,
     body: Bytes,
 ) -> Result<Json<HoldReport>, ErrorReply> {
     peer.caller().check_admin("pause or resume actors")?;
+    super::backups::check_format(query.format)?;
     let change: HoldChange = serde_json::from_slice(&body)
         .map_err(|error| Error::invalid(format!("the body is no hold: {error}"), "use: shoal actor pause"))?;
     Ok(Json(peer.change_actor_holds(change).await?))

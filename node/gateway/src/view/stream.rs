@@ -15,6 +15,9 @@ pub struct StreamView {
     pub mode: Option<ViewMode>,
     /// Why a view runs its whole query at each read, if it does.
     pub why_recomputed: Option<String>,
+    /// Whether it is a view that computes by the rules of an earlier release.
+    #[serde(default)]
+    pub has_earlier_rules: bool,
     pub statement: String,
     /// Each name with its SQL type.
     pub columns: Vec<(String, String)>,
@@ -97,6 +100,7 @@ impl From<LiveStatus> for StreamView {
             kind: status.kind,
             mode: status.mode,
             why_recomputed: status.why_recomputed,
+            has_earlier_rules: status.has_earlier_rules,
             statement: status.statement,
             columns: status.columns,
             connector: status.connector,

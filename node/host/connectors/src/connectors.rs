@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_ports::{Connector, Direction, Endpoint, Fetch, FetchedRecords, Offsets, RecordReader, RowWriter};
+use shoal_ports::{Connector, Direction, Endpoint, Fetch, Offsets, RecordReader, RowWriter};
 use shoal_remote::Dialer;
 use shoal_types::{Error, LiveDefinition, Result};
 

@@ -11,7 +11,7 @@ use rumqttc::{
     AckMode, AsyncClient, BrokerSessionResumePolicy, ConnAck, ConnectionError, Event, EventLoop, ManualAck,
     MqttOptions, Packet, Publish, QoS, RetainForwardRule, SubscribeFilter, SubscribeReasonCode, valid_filter,
 };
-use shoal_ports::{Direction, Envelope, Fetch, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader};
+use shoal_ports::{Direction, Envelope, Fetch, Offsets, PartitionRecords, Record, RecordReader};
 use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
 use serde_json::Value as Json;
-use shoal_ports::{Endpoint, Fetch, FetchedRecords, RecordReader, WriterSchema};
+use shoal_ports::{Endpoint, Fetch, RecordReader, WriterSchema};
 use shoal_remote::Dialer;
 use shoal_types::{Error, Result, is_web_url, shown_url};
 

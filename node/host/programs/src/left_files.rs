@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use shoal_ports::Launch;
-use shoal_types::{Error, ProgramFile, Result};
+use shoal_types::{Error, ErrorCode, ProgramFile, Result};
 
 use crate::copies::SentFile;
 use crate::messages::{describe, size};
@@ -71,7 +71,8 @@ fn collected(launch: &Launch, root: &Path, is_skipped: &dyn Fn(&Path) -> bool) -
     }
     let most = launch.program.limits.output_bytes;
     if bytes > most {
-        return Err(refuse(format!("left more than {} in files", size(most)), "if that is right: --max-output SIZE"));
+        return Err(refuse(format!("left more than {} in files", size(most)), "if that is right: --max-output SIZE")
+            .with_code(ErrorCode::OutputLimit));
     }
     files.sort();
     Ok(files)

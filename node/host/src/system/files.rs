@@ -73,7 +73,8 @@ impl LocalFiles for SystemFiles {
                 return Err(Error::invalid(
                     format!("there is something in '{folder}' already"),
                     "name another folder, or replace what is there with --overwrite",
-                ));
+                )
+                .with_code(ErrorCode::OutputExists));
             }
             let here = std::env::current_dir().and_then(|dir| dir.canonicalize()).map_err(failed)?;
             let home = std::env::var_os("HOME").map(PathBuf::from).unwrap_or_default();

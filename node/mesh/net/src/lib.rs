@@ -42,7 +42,6 @@ mod config;
 mod driver;
 mod flows;
 mod frame;
-#[doc(hidden)]
 pub mod fuzzing;
 mod gossip;
 mod handler;

@@ -8,7 +8,6 @@ use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 /// The variable with the bytes a second that a process sends, and as many that it receives.
-#[doc(hidden)]
 pub const LINK_RATE_VAR: &str = "SHOAL_BENCH_LINK_RATE";
 
 /// A line that has stood idle passes at once what it carries in this time. Timers count milliseconds.

@@ -124,7 +124,7 @@ impl StartedPeer {
         if tokio::time::timeout(TASKS_END_TIME_MAX, self.spawner.stop()).await.is_err() {
             tracing::warn!("some tasks did not end in time");
         }
-        // This leaves a log of registers that the release before can read.
+        // The next start then replays no patches.
         let store = self.store;
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || store.register_checkpoint()).await {
             tracing::warn!(%error, "could not checkpoint the register log");

@@ -40,6 +40,5 @@ mod tests;
 
 pub use config::StoreConfig;
 pub use local_disk::LocalDisk;
-#[doc(hidden)]
 pub use registers::fuzzing;
 pub use store::LocalStore;

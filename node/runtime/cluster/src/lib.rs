@@ -16,13 +16,8 @@
 //!
 //! This crate is internal to Shoal and may change in any release.
 
-#[doc(hidden)]
 pub mod common;
-#[doc(hidden)]
 pub mod consensus;
-#[doc(hidden)]
 pub mod layout;
-#[doc(hidden)]
 pub mod membership;
-#[doc(hidden)]
 pub mod relay;

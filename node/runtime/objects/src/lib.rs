@@ -13,15 +13,10 @@
 //!
 //! This crate is internal to Shoal and may change in any release.
 
-#[doc(hidden)]
 pub mod chunks;
-#[doc(hidden)]
 pub mod gc;
-#[doc(hidden)]
 pub mod metadata;
-#[doc(hidden)]
 pub mod objects;
-#[doc(hidden)]
 pub mod repair;
 
 #[cfg(test)]

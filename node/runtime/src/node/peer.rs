@@ -155,7 +155,6 @@ impl Peer {
     }
 
     /// Whether the disk has refused [`Peer::layout`]. This peer does not vote under it, and forgets it at a restart.
-    #[doc(hidden)]
     pub fn is_layout_unstored(&self) -> bool {
         self.services.disks.is_layout_unstored()
     }
@@ -171,7 +170,6 @@ impl Peer {
     }
 
     /// What the peers that report this version can do; `None` for another release, and until one has said it.
-    #[doc(hidden)]
     pub fn capabilities_of(&self, version: &str) -> Option<Capabilities> {
         self.services.capabilities.builds().of(version).cloned()
     }

@@ -7,7 +7,6 @@
 //! This crate is internal to Shoal and may change in any release.
 
 mod bench_mesh;
-#[doc(hidden)]
 pub mod generate;
 mod jobs;
 mod latency;
@@ -19,7 +18,6 @@ mod programs;
 mod remote;
 mod s3;
 mod sample_data;
-#[doc(hidden)]
 pub mod sample_text;
 mod scale;
 mod sort;
@@ -32,7 +30,6 @@ mod tasks;
 mod text;
 mod tpcds;
 mod tpch;
-#[doc(hidden)]
 pub mod tpch_data;
 mod versus;
 

@@ -14,7 +14,6 @@
 //! ```
 
 use std::fs;
-use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -24,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use shoal_mesh::host::LibraryFile;
 use shoal_mesh::host::data_dir::{self, DataDir, read_secret};
 use shoal_net::Secret;
-use shoal_types::{Faces, Layout, SecretText};
+use shoal_types::{Faces, SecretText};
 
 use crate::failure::Failure;
 use crate::invite::Invite;

@@ -3,9 +3,9 @@
 use clap::Args;
 use futures::stream::{self, Stream, StreamExt, TryStreamExt};
 use serde::Serialize;
+use shoal_gateway::Client;
 use shoal_gateway::view::{ObjectView, VersionView};
-use shoal_gateway::{Client, ClientError};
-use shoal_types::{Error, LiveKind};
+use shoal_types::LiveKind;
 
 use crate::failure::Failure;
 use crate::{stdout, units};

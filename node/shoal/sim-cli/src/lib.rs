@@ -7,7 +7,6 @@
 mod bench;
 mod detection;
 mod forecast;
-#[doc(hidden)]
 pub mod internals;
 mod joining;
 mod options;

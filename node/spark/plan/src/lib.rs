@@ -11,8 +11,6 @@
 //!
 //! This crate is internal to Shoal: any release may change its items.
 
-#![doc(hidden)]
-
 mod command;
 mod data_type;
 mod error;

@@ -6,8 +6,6 @@
 //!
 //! This crate is internal to Shoal: any release may change its items.
 
-#![doc(hidden)]
-
 mod catalog;
 mod command;
 mod data_type;

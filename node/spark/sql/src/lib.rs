@@ -9,8 +9,6 @@
 //!
 //! This crate is internal to Shoal: any release may change its items.
 
-#![doc(hidden)]
-
 mod alter;
 mod call;
 mod create;

@@ -20,7 +20,6 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
     ///
     /// `chosen` must come from the same register and the same acceptors. Peer ids must be far apart as numbers, as
     /// public keys and hashes are, because a chain uses the ids that follow its proposer's.
-    #[doc(hidden)]
     pub fn start_after(&mut self, chosen: ChosenValue) -> Vec<Action> {
         // Only a quorum can confirm a read or a refusal.
         match (successor(chosen.ballot), (self.change)(chosen.value.as_ref())) {
@@ -33,7 +32,6 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
     }
 
     /// Returns what the last round has had a quorum accept, at most once.
-    #[doc(hidden)]
     pub fn take_chosen(&mut self) -> Option<ChosenValue> {
         self.chosen.take()
     }

@@ -102,6 +102,8 @@ codes! {
     MemoryLimit = "memory_limit";
     /// A program has exceeded its output limit.
     OutputLimit = "output_limit";
+    /// The folder for a job's output is not empty.
+    OutputExists = "output_exists";
     /// A write was not made, because other writers kept changing the name.
     Contended = "contended";
     /// A partly delivered answer was lost, and computing it again gave other bytes.
@@ -135,6 +137,11 @@ impl<'de> Deserialize<'de> for ErrorCode {
     }
 }
 
+/// Reads an optional code. One that only a later release knows counts as none.
+pub(super) fn known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<ErrorCode>, D::Error> {
+    Ok(Option::<String>::deserialize(deserializer)?.and_then(|name| name.parse().ok()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -148,5 +155,11 @@ mod tests {
             assert_eq!(wire::decode::<ErrorCode>(&encoded), Ok(code));
         }
         assert!("no_such_code".parse::<ErrorCode>().is_err());
+    }
+
+    #[test]
+    fn an_error_with_the_code_of_a_later_release_is_read_without_it() {
+        let later = wire::encode(&(0u8, "what", "hint", Some("no_such_code"))).unwrap();
+        assert_eq!(wire::decode(&later), Ok(Error::invalid("what", "hint")));
     }
 }

@@ -26,6 +26,8 @@ pub struct LiveStatus {
     pub kind: LiveKind,
     pub mode: Option<ViewMode>,
     pub why_recomputed: Option<String>,
+    /// Whether it is a view that computes by the rules of an earlier release.
+    pub has_earlier_rules: bool,
     pub statement: String,
     /// Each name with its SQL type.
     pub columns: Vec<(String, String)>,

@@ -211,7 +211,7 @@ class Mailbox:
             call._end(error=error)
 
     def _death(self, cause: Error, hint: str) -> ActorDied:
-        if "--memory" in cause.hint:
+        if cause.code == "memory_limit":
             hint = "if it needs more: mesh.actor(…, memory=BYTES), or shoal.connect(memory=BYTES)"
         elif cause.kind in ("invalid", *_FINAL):
             hint = explained(cause, self._constructor[0]).hint or hint

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures::{FutureExt, StreamExt, stream};
 use shoal_ports::RegisterPut;
 use shoal_runtime::{CopyVersion, Peer, PutCondition};
-use shoal_types::{Ballot, BucketChange, Error, Etag, NameValue, PeerId, RegisterEntry, RegisterKey, Result, wire};
+use shoal_types::{Ballot, BucketChange, Error, Etag, NameValue, PeerId, RegisterEntry, RegisterKey, Result};
 
 use super::asking::{GRACE, Mesh, SECOND, content, mesh, mesh_with, name};
 use super::*;

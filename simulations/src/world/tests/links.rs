@@ -2,7 +2,6 @@
 
 use super::repair::{INTERVAL, mesh_of_copies};
 use super::*;
-use crate::host::Death;
 use crate::network::{HostSet, Rule};
 use crate::seeds;
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, Fuse, FutureExt, ready};
-use shoal_ports::{Fetch, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader};
+use shoal_ports::{Fetch, Offsets, PartitionRecords, Record, RecordReader};
 use shoal_types::Result;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};

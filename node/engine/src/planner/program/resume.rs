@@ -9,7 +9,7 @@ use std::sync::Arc;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::Split;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorCode, Result};
 
 use super::ProgramRequest;
 
@@ -41,7 +41,8 @@ impl ExistingOutput {
                 return Err(Error::invalid(
                     format!("there is something in '{folder}' already"),
                     "name another folder, replace what is there with --overwrite, or complete it with --resume",
-                ));
+                )
+                .with_code(ErrorCode::OutputExists));
             }
             files => files?,
         };

@@ -3,7 +3,6 @@
 use shoal_sql::{NameChange, PendingChanges, Session, StoredKind};
 use shoal_types::is_remote_url;
 
-use crate::catalog::Catalog;
 use crate::catalog::scratch::is_in_scratch;
 
 /// The steps of a commit, in their order.

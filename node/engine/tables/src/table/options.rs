@@ -128,7 +128,6 @@ impl ReadOptions {
         self.has_real_types
     }
 
-    #[doc(hidden)]
     pub fn into_csv(self) -> CsvOptions {
         self.csv
     }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::{BoxFuture, FutureExt};
-use shoal_ports::{Fetch, FetchedRecords, Offsets, PartitionRecords, RecordReader};
+use shoal_ports::{Fetch, Offsets, PartitionRecords, RecordReader};
 use shoal_types::{Error, Result};
 use tokio::task::JoinSet;
 use tokio::time::timeout;

@@ -9,7 +9,7 @@ use async_nats::{Client, Message};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_ports::{Envelope, Fetch, FetchedRecords, Offsets, PartitionRecords, Record, RecordReader};
+use shoal_ports::{Envelope, Fetch, Offsets, PartitionRecords, Record, RecordReader};
 use shoal_types::Result;
 
 use super::Nats;

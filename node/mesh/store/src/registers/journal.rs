@@ -152,7 +152,7 @@ impl Journal {
 
     /// Moves the rows of a log that is long enough to the database. Writes continue meanwhile.
     ///
-    /// A log with patches counts at any length: 0.3.0 cannot read it, so a peer that stops leaves none.
+    /// A log with patches counts at any length, so a peer that stops leaves none.
     ///
     /// The first checkpoint of a large database also verifies it.
     pub(super) fn checkpoint(&self) -> Result<()> {

@@ -54,7 +54,6 @@ impl PeerConfig {
     }
 
     /// Like [`PeerConfig::plant`].
-    #[doc(hidden)]
     pub fn plant_member_bug(&mut self, _bug: InjectedMemberBug) {
         #[cfg(feature = "planted")]
         {

@@ -95,14 +95,12 @@ impl Meters {
     }
 
     /// Returns all values by name, for another peer.
-    #[doc(hidden)]
     pub fn snapshot(&self) -> BTreeMap<String, Vec<u64>> {
         let read = |cells: Vec<&AtomicU64>| cells.iter().map(|cell| cell.load(Ordering::Relaxed)).collect();
         self.cells().into_iter().map(|(name, cells)| (name.to_owned(), read(cells))).collect()
     }
 
     /// Restores a [snapshot](Self::snapshot). Meters that it lacks are zero.
-    #[doc(hidden)]
     pub fn from_snapshot(snapshot: &BTreeMap<String, Vec<u64>>) -> Self {
         let meters = Self::default();
         for (name, cells) in meters.cells() {

@@ -33,6 +33,8 @@ pub struct PlacementReport {
     pub critical_zones: Vec<String>,
     /// A zone with at least half of all members. While it is away, no member can be added or removed.
     pub majority_zone: Option<String>,
+    /// Always empty, since every peer knows both rules. The HTTP API documents it.
+    pub legacy_peers: Vec<String>,
     /// Whether the members that are alive now hold a quorum of every name.
     pub names_have_quorum: bool,
 }
@@ -60,6 +62,7 @@ impl Layouts {
             zone_failures_if_balanced: layout.groups().map(balanced).min().unwrap_or(0),
             critical_zones: critical_zones.into_iter().map(str::to_owned).collect(),
             majority_zone: majority_zone(&layout.members),
+            legacy_peers: Vec::new(),
             names_have_quorum: self.names_have_quorum(),
         })
     }

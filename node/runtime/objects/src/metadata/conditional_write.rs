@@ -25,7 +25,6 @@ pub struct ConditionalWrite {
 
 impl PutCondition {
     /// The name has this very object, and not one with the same bytes that was put later.
-    #[doc(hidden)]
     pub fn if_unchanged(manifest: &Manifest) -> Self {
         Self::IfMatch(Etag(format!("{}@{}", manifest.etag, manifest.modified_ms)))
     }

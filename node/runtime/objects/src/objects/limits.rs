@@ -82,7 +82,7 @@ impl Objects {
         self.change_limits(bucket, &change).await.map(drop)
     }
 
-    pub(super) fn manifest_of(&self, content: Bytes) -> Manifest {
+    pub(crate) fn manifest_of(&self, content: Bytes) -> Manifest {
         Manifest {
             bytes: content.len() as u64,
             etag: Etag(blake3::hash(&content).to_hex().to_string()),

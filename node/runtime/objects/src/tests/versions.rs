@@ -134,3 +134,36 @@ async fn delete_markers_expire_with_their_versions() {
     assert_eq!(services.metadata.expire_versions_under("b/", u64::MAX).await, Ok(1));
     assert_eq!(ids(&services, "x").await, []);
 }
+
+#[tokio::test]
+async fn a_value_of_a_later_release_is_refused_and_kept_with_its_chunks() {
+    for services in [alone().await, with_history().await] {
+        let (metadata, key) = (&services.metadata, RegisterKey::Object(name("x")));
+        put(&services, "x", &[7; 10_000], Attributes::default()).await;
+        let chunk = metadata.read(&name("x")).await.unwrap().unwrap().chunks[0].id;
+        let later = bytes::Bytes::from_static(&[shoal_stored::VERSION + 1, 0xa0]);
+        store(&services, key.clone(), later.clone()).await;
+
+        let manifest = services.objects.manifest_of("new".into());
+        let write = async |condition: PutCondition| {
+            metadata.write(&name("x"), &manifest, &Attributes::default(), &condition.into(), || false).await.map(drop)
+        };
+        let refusals = [
+            metadata.read(&name("x")).await.map(drop),
+            metadata.list("b/", None, 10).await.map(drop),
+            write(PutCondition::Always).await,
+            write(PutCondition::IfAbsent).await,
+            metadata.remove(&name("x"), &PutCondition::Always.into(), false).await.map(drop),
+            metadata.remove(&name("x"), &PutCondition::Always.into(), true).await.map(drop),
+            services.gc.collect_here(false).await.map(drop),
+        ];
+        for (number, refusal) in refusals.into_iter().enumerate() {
+            assert!(
+                refusal.as_ref().is_err_and(|it| it.to_string().contains("upgrade this peer")),
+                "{number}: {refusal:?}"
+            );
+        }
+        assert_eq!(services.ports.store.register_get(&key).unwrap().unwrap().value, Some(later));
+        assert!(services.ports.store.chunk_len(chunk).unwrap().is_some());
+    }
+}

@@ -158,7 +158,7 @@ impl Jobs {
         };
         match reply.await {
             Ok(Reply::ShipmentFitness { fitness }) => fitness,
-            Ok(_) => Fitness::Unfit(Error::invalid("its release runs no shipped code", "upgrade it")),
+            Ok(_) => Fitness::Unfit(Error::invalid("it does not understand the question", "upgrade it")),
             Err(error) => Fitness::Unfit(error),
         }
     }

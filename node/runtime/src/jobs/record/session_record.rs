@@ -20,7 +20,6 @@ const HEADS: &str = SystemRecord::Session.prefix();
 const PARTS: &str = SystemRecord::SessionPart.prefix();
 
 /// The place of one session of one key. Its front end bounds what it stores there.
-#[doc(hidden)]
 #[derive(Clone)]
 pub struct SessionRecord {
     jobs: Arc<Jobs>,

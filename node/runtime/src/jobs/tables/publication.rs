@@ -18,8 +18,8 @@ use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::listing::ScanDetail;
 use shoal_stored::{Kind, Stored};
 use shoal_types::{
-    BucketName, Error, ErrorClass, Etag, JobId, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName, ProgramOutput,
-    Result,
+    BucketName, Error, ErrorClass, ErrorCode, Etag, JobId, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName,
+    ProgramOutput, Result,
 };
 
 use crate::jobs::Jobs;
@@ -295,4 +295,5 @@ fn put_meanwhile(name: &ObjectName) -> Error {
         format!("'{name}' was put while the job ran, and its output goes to an empty folder"),
         "name another folder, or replace what is there with --overwrite, in Rust with overwrite()",
     )
+    .with_code(ErrorCode::OutputExists)
 }

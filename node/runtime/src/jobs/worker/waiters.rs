@@ -13,7 +13,6 @@ use crate::jobs::Jobs;
 use crate::jobs::worker::WorkerMsg;
 
 /// The processes that may wait at one peer, for each of its slots. Each keeps its memory.
-#[doc(hidden)]
 pub const WAITERS_PER_SLOT: usize = 32;
 
 /// For each waiting process, the priorities of its jobs.

@@ -151,7 +151,6 @@ impl Peer {
     }
 
     /// Returns the metrics of any live peer. Only an admin gets the error messages of its background loops.
-    #[doc(hidden)]
     pub fn metrics_of(&self, peer: PeerId) -> BoxFuture<'_, Result<PeerMetrics>> {
         async move {
             let mut metrics = self.services.metrics_of(peer).await?;

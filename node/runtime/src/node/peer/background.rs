@@ -15,7 +15,6 @@ impl Peer {
     }
 
     /// Runs a loop of the hosting process until this peer stops. After a panic it restarts with a clone of `state`.
-    #[doc(hidden)]
     pub fn spawn_supervised<S, F>(&self, name: &'static str, state: S, run: fn(Peer, S) -> F)
     where
         S: Clone + Send + 'static,
@@ -25,7 +24,6 @@ impl Peer {
     }
 
     /// Runs a loop of the hosting process that cannot be restarted. If it panics, this peer stops.
-    #[doc(hidden)]
     pub fn spawn_essential(&self, name: &'static str, run: impl Future<Output = ()> + Send + 'static) {
         self.services.node.spawn_essential(name, run);
     }

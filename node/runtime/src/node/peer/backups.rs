@@ -9,7 +9,6 @@ use super::Peer;
 
 impl Peer {
     /// The records of a span after `after`. Only the peer's owner gets them `with_secrets`.
-    #[doc(hidden)]
     pub async fn backup_page(
         &self,
         span: &RegisterSpan,
@@ -29,13 +28,11 @@ impl Peer {
     ///
     /// # Errors
     /// [`Error::Conflict`] if its name stands for something else.
-    #[doc(hidden)]
     pub async fn restore_record(&self, body: ByteStream) -> Result<()> {
         self.restore_record_with(body, false).await
     }
 
     /// Like [`Peer::restore_record`]. If the backup's keys are `left_behind`, the work of actors goes on without them.
-    #[doc(hidden)]
     pub async fn restore_record_with(&self, body: ByteStream, left_behind: bool) -> Result<()> {
         self.caller.check_admin("restore a backup")?;
         let received = self.services.objects.receive_record(body).await?;

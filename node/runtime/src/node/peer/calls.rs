@@ -8,7 +8,6 @@ use super::Peer;
 
 impl Peer {
     /// Reads a value that a program has left at `holder` for the client `owner`.
-    #[doc(hidden)]
     pub fn read_value(&self, holder: PeerId, owner: RequestId, value: RequestId) -> BoxFuture<'_, Result<ByteStream>> {
         async move {
             self.caller.check_exec()?;
@@ -18,7 +17,6 @@ impl Peer {
     }
 
     /// Drops these values of a client on all peers, and keeps its others for a while. Without a list, it drops all.
-    #[doc(hidden)]
     pub fn release_values(&self, owner: RequestId, released: Option<Vec<RequestId>>) -> BoxFuture<'_, Result<()>> {
         async move {
             self.caller.check_exec()?;
@@ -29,7 +27,6 @@ impl Peer {
     }
 
     /// Checks that the process which this handle's terms name may wait here.
-    #[doc(hidden)]
     pub fn check_waiter(&self) -> Result<()> {
         let Some(waiter) = self.terms.waiter else { return Ok(()) };
         self.caller.check_exec().and_then(|()| self.services.jobs.check_room_to_wait(waiter))

@@ -11,8 +11,7 @@ use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{ComputeRequest, DescriptionDetail, SourceDescription};
 use shoal_types::{
     Error, JobDetails, JobGraph, JobId, JobOptions, JobSummary, JobTerms, JobWork, KeyLabel, KeyName, ObjectName,
-    PeerId, ProgramJob, ProgramLog, ProgramOptions, ProgramReport, Query, QuerySource, Request, RequestId, Response,
-    Result,
+    PeerId, ProgramLog, ProgramReport, Query, QuerySource, Request, RequestId, Response, Result,
 };
 
 use super::Peer;
@@ -73,14 +72,12 @@ impl Peer {
     }
 
     /// Follows the job that the caller has submitted under this id, if it has a record.
-    #[doc(hidden)]
     pub async fn rejoin(&self, request: RequestId) -> Result<Option<Answer>> {
         self.services.require_layout()?;
         self.services.jobs.rejoin(&self.caller, request).await
     }
 
     /// Returns the place of the caller's session of this name. Without a mesh there is none.
-    #[doc(hidden)]
     pub fn session_record(&self, name: &[&str]) -> Result<Option<SessionRecord>> {
         self.services.jobs.session_record(&self.caller, name)
     }
@@ -121,7 +118,6 @@ impl Peer {
     }
 
     /// Returns the platforms that those peers report.
-    #[doc(hidden)]
     pub async fn program_platforms(&self) -> BTreeMap<PeerId, HostPlatform> {
         self.services.capabilities.program_platforms().await
     }
@@ -230,13 +226,11 @@ impl Peer {
     }
 
     /// Whether any job has its coordinator here. A job that has ended keeps it until its end is recorded.
-    #[doc(hidden)]
     pub fn coordinates_jobs(&self) -> bool {
         !self.services.jobs.coordinated().is_empty()
     }
 
     /// Records the ends of finished and cancelled jobs, so that no peer takes them over. [`Peer::stop`] calls it.
-    #[doc(hidden)]
     pub async fn record_ended_jobs(&self) {
         self.services.jobs.record_ended_jobs().await;
     }

@@ -19,19 +19,16 @@ const CLASS_BYTES_MAX: usize = 1 << 10;
 
 impl Peer {
     /// Begins to host named actors: those of programs if this peer runs any, and those of `runner`.
-    #[doc(hidden)]
     pub fn host_named_actors(&self, runner: Option<Arc<dyn ActorRunner>>) {
         self.services.named_actors.host_named_actors(runner);
     }
 
     /// Lets this peer host the actors of shipped programs. Call it before [`Peer::host_named_actors`].
-    #[doc(hidden)]
     pub fn host_shipped_actors(&self, runner: Arc<dyn ShippedActorRunner>) {
         self.services.named_actors.host_shipped_actors(runner);
     }
 
     /// Brings calls to a named actor, wherever it is hosted. After an error that may pass, send them again as they were.
-    #[doc(hidden)]
     pub fn ask_named_actor(&self, mut request: ActorRequest) -> BoxFuture<'_, Result<ActorAnswer>> {
         async move {
             let name = check_name(request.name.as_str())?;
@@ -61,7 +58,6 @@ impl Peer {
     }
 
     /// Stores the file that the processes of a bucket's actors run. An id keeps its first file.
-    #[doc(hidden)]
     pub fn put_actor_code<'a>(&'a self, bucket: &'a str, id: &'a str, code: Bytes) -> BoxFuture<'a, Result<()>> {
         async move {
             let bucket = bucket.parse::<BucketName>()?;
@@ -113,7 +109,6 @@ impl Peer {
     }
 
     /// Retries or drops the dead letters with these ids, and returns the number that it has found.
-    #[doc(hidden)]
     pub fn resolve_dead_letters<'a>(
         &'a self,
         name: &'a str,
@@ -129,7 +124,6 @@ impl Peer {
     }
 
     /// Places, renews or releases a hold on the background work of actors. A new one is in force once this returns.
-    #[doc(hidden)]
     pub fn change_actor_holds(&self, change: HoldChange) -> BoxFuture<'_, Result<HoldReport>> {
         async move {
             self.caller.check_admin("pause or resume actors")?;

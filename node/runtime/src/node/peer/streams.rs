@@ -9,9 +9,7 @@ use futures::stream::BoxStream;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use shoal_ports::Connector;
-use shoal_types::{
-    AppendReceipt, Error, Format, KeyName, Live, LiveDefinition, LiveStatus, ObjectName, RequestId, Result,
-};
+use shoal_types::{AppendReceipt, Error, Format, Live, LiveDefinition, ObjectName, RequestId, Result};
 
 use super::Peer;
 use crate::streams::catalog::check_rows;

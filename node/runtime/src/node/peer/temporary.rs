@@ -28,7 +28,6 @@ pub struct HeldChunks {
 
 impl Peer {
     /// Opens the temporary store for the hosting process. It checks no rights.
-    #[doc(hidden)]
     pub fn temporary_store(&self) -> TemporaryStore {
         // The search looks at every chunk, and most peers of `shoal up` never get a temporary one.
         if !self.services.capabilities.has_engine() || self.services.gc.has_used_temporary_chunks() {
@@ -38,26 +37,22 @@ impl Peer {
     }
 
     /// Has the jobs of this program's tasks carry its code. It is for the hosting process, and checks no rights.
-    #[doc(hidden)]
     pub fn ship_code(&self, packed: PackedShipment) {
         self.services.jobs.ship_code(packed);
     }
 
     /// Stores that code for actors. Returns `None` without a member of `shoal up`, since actors outlast guests.
-    #[doc(hidden)]
     pub fn own_shipment(&self) -> BoxFuture<'static, Result<Option<Arc<Shipment>>>> {
         let jobs = self.services.jobs.clone();
         async move { if jobs.has_seen_stock_member() { jobs.store_own_shipment().await } else { Ok(None) } }.boxed()
     }
 
     /// Lets this peer run the code that others ship. It is for the hosting process, and checks no rights.
-    #[doc(hidden)]
     pub fn host_shipments(&self, host: Arc<dyn ShipmentHost>) {
         self.services.jobs.host_shipments(host);
     }
 
     /// Keeps chunks until a detached job has ended, whichever peers stop meanwhile.
-    #[doc(hidden)]
     pub fn pin_job_inputs(&self, job: JobId, chunks: Vec<ChunkRef>) -> BoxFuture<'_, Result<()>> {
         async move {
             self.check_admin("keep the inputs of a job")?;

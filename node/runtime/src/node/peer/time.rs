@@ -8,7 +8,6 @@ use super::Peer;
 
 impl Peer {
     /// Returns this peer's clock, for as long as the peer exists.
-    #[doc(hidden)]
     pub fn mesh_clock(&self) -> Weak<MeshClock> {
         Arc::downgrade(&self.services.time)
     }

@@ -73,7 +73,7 @@ mod tests {
     use std::sync::Arc;
 
     use shoal_actor::{ActorClass, ActorCode, Alarm, Letter, QueuedLetter};
-    use shoal_types::{Caller, Etag, Format, Key, KeyToken, Manifest, ObjectName, Rights, SecretText, wire};
+    use shoal_types::{Caller, Etag, Format, Key, KeyToken, Manifest, ObjectName, Rights, SecretText};
 
     use super::*;
 

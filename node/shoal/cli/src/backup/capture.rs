@@ -12,9 +12,7 @@ use bytes::Bytes;
 use shoal_actor::HoldChange;
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{BackupRecord, HoldReport, RestoredStream};
-use shoal_types::{
-    ChunkId, Error, ErrorCode, Live, LiveKind, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterSpan, wire,
-};
+use shoal_types::{ChunkId, Error, Live, LiveKind, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterSpan};
 
 use super::persistently;
 use crate::failure::Failure;

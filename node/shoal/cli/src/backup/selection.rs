@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use shoal_runtime::{BackupRecord, RecordClass, RestoredStream, SystemRecord};
-use shoal_types::{BucketName, Caller, Format, Live, LiveKind, NameValue, ObjectName, RegisterKey, wire};
+use shoal_types::{BucketName, Caller, Format, Live, LiveKind, NameValue, ObjectName, RegisterKey};
 
 use super::actors::actor_name;
 use super::capture::{LOG, Unit, inputs_first, live_of};

@@ -9,7 +9,7 @@ use chrono::{DateTime, NaiveDateTime};
 use serde::{Deserialize, Serialize};
 use shoal_runtime::{BackupRecord, RecordClass};
 use shoal_stored::{Kind, Stored};
-use shoal_types::{ChunkId, NameValue, RegisterKey, wire};
+use shoal_types::{ChunkId, NameValue, RegisterKey};
 
 use super::folder::{BackupFolder, SNAPSHOTS, WriteError};
 use crate::failure::Failure;
@@ -172,11 +172,11 @@ mod tests {
     fn a_snapshot_with_any_byte_changed_or_cut_off_is_damaged() {
         let snapshot = Snapshot { repair_delay_s: 7, lost: vec!["b/x".into()], ..Snapshot::default() };
         let file = snapshot.encode().unwrap();
-        assert_eq!(Snapshot::decode(&file), Some(snapshot));
+        assert_eq!(Snapshot::decode(&file).unwrap(), Some(snapshot));
         for at in 0..file.len() {
             let mut changed = file.to_vec();
             changed[at] ^= 1;
-            assert_eq!((Snapshot::decode(&changed), Snapshot::decode(&file[..at])), (None, None));
+            assert_eq!((Snapshot::decode(&changed).unwrap(), Snapshot::decode(&file[..at]).unwrap()), (None, None));
         }
     }
 

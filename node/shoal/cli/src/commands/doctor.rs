@@ -5,6 +5,7 @@ mod findings;
 mod loops;
 mod member_disks;
 mod old_versions;
+mod old_views;
 mod relays;
 mod zones;
 
@@ -60,7 +61,7 @@ impl DoctorArgs {
                 };
                 match asked.await {
                     Ok((status, examinations)) => {
-                        // Only an admin gets this report, and only from a peer of 0.6.0 or later.
+                        // Only an admin gets this report.
                         let placement = client.placement().await.ok();
                         findings.extend(mesh_findings(&status, &examinations, placement.as_ref()));
                         findings.extend(placement.iter().flat_map(zones::check));
@@ -69,6 +70,7 @@ impl DoctorArgs {
                         findings.extend(loops::check(&client).await);
                         findings.extend(loops::check_library_peers(&client, &status).await);
                         findings.extend(old_versions::check(&client, &status).await);
+                        findings.extend(old_views::check(&client).await);
                     }
                     Err::<_, ClientError>(error) => {
                         findings.push(Finding::new("peer", Grade::Wrong, error.to_string(), error.hint()));

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_ports::{ByteStream, RemoteStores, STAGING_FOLDER, Spawner};
-use shoal_types::{Error, Etag, Format, JobId, Manifest, ProgramOutput, RemoteFile, RemoteStats, Result};
+use shoal_types::{Error, ErrorCode, Etag, Format, JobId, Manifest, ProgramOutput, RemoteFile, RemoteStats, Result};
 
 use super::RemoteFiles;
 
@@ -152,4 +152,5 @@ fn occupied(url: &str) -> Error {
         format!("'{url}' was written by another job, and this one's output goes to an empty folder"),
         "name another folder, or replace what is there with OVERWRITE or --overwrite",
     )
+    .with_code(ErrorCode::OutputExists)
 }

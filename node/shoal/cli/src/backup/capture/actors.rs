@@ -10,7 +10,6 @@ use shoal_types::{RegisterKind, RegisterSpan};
 
 use super::{Names, ROUNDS, Registers, capture_names, list_names};
 use crate::failure::Failure;
-use crate::interrupt::say;
 
 const RENEW_EVERY: Duration = Duration::from_millis(Holds::LIFETIME_MS / 5);
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
 use serde::Deserialize;
-use shoal_types::{NameValue, wire};
+use shoal_types::NameValue;
 
 use super::{LOG, Names, Registers, Unit, inputs_first, read_table, read_unit, tables_of, version_of};
 use crate::failure::Failure;

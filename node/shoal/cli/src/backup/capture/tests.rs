@@ -82,8 +82,8 @@ impl Registers for BusyMesh {
         Ok(None)
     }
 
-    async fn change_holds(&self, _: &HoldChange) -> Result<Option<HoldReport>, Failure> {
-        Ok(None)
+    async fn change_holds(&self, _: &HoldChange) -> Result<HoldReport, Failure> {
+        Ok(HoldReport { is_changed: true, paused: Vec::new() })
     }
 }
 

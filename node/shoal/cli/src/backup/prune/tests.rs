@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use shoal_runtime::BackupRecord;
-use shoal_types::{ChunkRef, Etag, Format, Manifest, NameValue, ObjectName, RegisterKey, wire};
+use shoal_types::{ChunkRef, Etag, Format, Manifest, NameValue, ObjectName, RegisterKey};
 
 use super::*;
 
@@ -190,4 +190,14 @@ async fn a_command_notices_that_its_flag_was_removed() {
     let raised = flag.raise().await.unwrap();
     fs::remove_dir_all(backup.path("running")).unwrap();
     assert!(raised.verify().await.is_err());
+}
+
+#[tokio::test]
+async fn a_snapshot_of_a_later_release_stops_the_pruning_before_anything_is_removed() {
+    let backup = Backup::of(&[&[1], &[2], &[3]]).await;
+    let packed = zstd::encode_all(&[shoal_stored::VERSION + 1, 0xa0][..], 0).unwrap();
+    fs::write(backup.path(&snapshot(2).file()), [blake3::hash(&packed).as_bytes(), &packed[..]].concat()).unwrap();
+    let Err(failure) = backup.prune(keep(1)).await else { panic!("it is pruned") };
+    assert!(format!("{failure:?}").contains("upgrade this peer"), "{failure:?}");
+    assert_eq!(backup.left().await, (vec![0, 1, 2], vec![1, 2, 3]));
 }

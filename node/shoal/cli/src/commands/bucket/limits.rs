@@ -1,9 +1,8 @@
 //! The options and the lines of a bucket's quota and expiry.
 
 use clap::Args;
-use shoal_gateway::ClientError;
 use shoal_gateway::view::LimitsView;
-use shoal_types::{Error, ExpiryRule, LimitsChange};
+use shoal_types::{ExpiryRule, LimitsChange};
 
 use super::parse_history;
 use crate::units;

@@ -14,7 +14,7 @@ const FAILURES_MIN: u64 = 3;
 /// Library peers that are asked at once.
 const ASKED_AT_ONCE: usize = 16;
 
-/// Finds nothing for a key that is not an admin's, or at a peer before 0.6.0.
+/// Finds nothing for a key that is not an admin's.
 pub(super) async fn check(client: &Client) -> Vec<Finding> {
     let loops = client.background_loops().await.unwrap_or_default();
     let is_idle = |status: &&LoopView| status.last_success_ms.is_none() && status.last_error_ms.is_none();
