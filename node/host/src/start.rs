@@ -60,7 +60,7 @@ impl RunningPeer {
         self.programs.clone()
     }
 
-    /// Starts a peer that reaches the URLs that `remote` allows. With `programs`, it runs programs and shipped Rust code.
+    /// Starts a peer that reaches the URLs that `remote` allows. With `programs`, it runs programs and shipped code.
     ///
     /// It spools downloads where its engine spills. What it logs is within a span with its short id.
     pub async fn start(mut parts: Parts, remote: RemoteConfig, programs: Option<LocalPrograms>) -> Result<Self> {

@@ -46,7 +46,7 @@ fn failures_beyond_the_promise_are_explained_and_are_not_violations() {
     assert!(report.holds(), "{report}");
     let gets = failures.iter().filter(|failure| failure.operation == "liveness: get");
     assert_eq!(gets.map(|failure| failure.count).sum::<u64>(), 16);
-    let table = report.to_table_with_failures(&[], &failures);
+    let table = report.to_table_with_costs(&[], &failures, &Default::default());
     assert!(table.contains("not tolerated") && table.contains("why operations failed"), "{table}");
 }
 

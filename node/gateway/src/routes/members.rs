@@ -49,7 +49,7 @@ pub(crate) async fn remove_lost(
     AsCaller(peer): AsCaller,
     Path(who): Path<String>,
 ) -> Result<StatusCode, ErrorReply> {
-    peer.remove_lost(resolve(&who, &peer).await?).await?;
+    peer.remove_lost_member(resolve(&who, &peer).await?).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

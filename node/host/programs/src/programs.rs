@@ -3,8 +3,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use close_fds::CloseFdsBuilder;
+use futures::StreamExt;
 use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryStreamExt};
 use shoal_ports::{AnswerEnd, BoxFuture, ByteStream, Launch, Program, ProgramEvent, Programs, TaskIo};
 use shoal_types::{Error, Fitness, JobId, ProgramLog, ProgramNeeds, RequestId, Result};
 use tokio::sync::mpsc;

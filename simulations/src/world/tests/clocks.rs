@@ -213,9 +213,9 @@ async fn insert(peer: &Peer) -> Result<(JobId, bool)> {
     let work = JobWork::Query(Query::new("input = 'b/words'\noutput = 'b/table'\ngroups = 4"));
     let keep_ms = Some(LIFETIME_S * 1_000);
     let options = JobOptions { request_id: Some(RequestId::drawn(99)), keep_ms, ..JobOptions::default() };
-    let (answer, is_repeat) = peer.submit_or_join(work, options, Vec::new()).await?;
+    let answer = peer.submit(work, options, Vec::new()).await?;
     answer.updates.try_collect::<Vec<_>>().await?;
-    Ok((answer.job, is_repeat))
+    Ok((answer.job, answer.is_repeated))
 }
 
 /// Returns the object's timestamp.

@@ -251,7 +251,7 @@ fn check_full_line(seed: u64) {
                 [[fault]]\nkind = 'role'\npeers = [4]\nweight = 300";
     let watch = crate::Watch::default();
     let report = Simulation::new(Scenario::parse(text).unwrap(), seed).run_watched(&watch).unwrap();
-    let table = report.to_table_with_sites(&watch.site_traffic());
+    let table = report.to_table_with_costs(&watch.site_traffic(), &[], &Default::default());
     assert!(report.violations.is_empty() && report.jobs.iter().all(|job| job.right == Some(true)), "{table}");
     assert!(report.operations.values().all(|it| it.failed + it.unknown == 0), "{table}");
     let mut joined = report.samples.iter().filter(|sample| sample.at > 10 * SECOND);

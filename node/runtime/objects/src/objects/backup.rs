@@ -282,9 +282,7 @@ mod tests {
         let (old, new) = (crate::tests::alone().await, crate::tests::alone().await);
         let (name, content) = (ObjectName::new("b/x").unwrap(), Bytes::from(vec![7; 10_000]));
         let put = async |objects: &Arc<Objects>, content: Bytes| {
-            objects
-                .put(name.clone(), Format::Bytes.into(), None, PutCondition::Always.into(), body(vec![content]))
-                .await
+            objects.put(name.clone(), Format::Bytes.into(), PutCondition::Always.into(), body(vec![content])).await
         };
         put(&old.objects, content.clone()).await.unwrap();
         let page =

@@ -50,11 +50,20 @@ impl Peer {
     }
 
     /// Removes a dead member from the layout, also if the mesh then bears fewer failures. Returns at once; the layout
-    /// follows. If the member comes back, it joins anew. A guest delegates the removal to members.
+    /// follows. If the member comes back, it joins anew. On a guest, use [`Peer::remove_lost_member`].
     ///
     /// # Errors
     /// [`Error::Invalid`] unless it is dead or stopped; [`Error::NoQuorum`] if only [`Peer::recover`] helps.
-    pub fn remove_lost(&self, member: PeerId) -> BoxFuture<'_, Result<()>> {
+    pub fn remove_lost(&self, member: PeerId) -> Result<()> {
+        self.check_admin(&format!("remove peer {}", member.short()))?;
+        self.services.layouts.remove_lost(member)
+    }
+
+    /// Like [`Peer::remove_lost`], but it also works on a guest, which delegates the removal to members.
+    ///
+    /// # Errors
+    /// Those of [`Peer::remove_lost`].
+    pub fn remove_lost_member(&self, member: PeerId) -> BoxFuture<'_, Result<()>> {
         async move {
             self.check_admin(&format!("remove peer {}", member.short()))?;
             self.services.remove_lost_member(member).await

@@ -230,7 +230,7 @@ impl Uploader {
             None => Format::of(put.name.as_str(), &transfer::read_head(path, Format::HEAD_BYTES).await?),
         };
         let lacks_md5 = self.options.md5 == ContentMd5::Kept && there.md5.is_none();
-        if bytes != there.bytes || there.format != format || there.read != self.read || lacks_md5 {
+        if bytes != there.bytes || there.format != format || there.read != self.options.reading || lacks_md5 {
             return Ok(None);
         }
         let etag = Etag(there.etag);
