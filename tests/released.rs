@@ -3,8 +3,13 @@
 //! `tests/released/` has an archive of each release whose formats differ: the
 //! data directories of three peers, written by the script beside it.
 
+#[cfg(target_os = "linux")]
+mod v0_6_0;
+
 use std::path::Path;
 use std::process::Command;
+
+use tempfile::TempDir;
 
 use crate::mesh::{Mesh, Peer, SHOAL, complained, feed, isolated, said, wait};
 
@@ -29,14 +34,24 @@ const LISTEN: &str = "127.0.0.2:0";
 
 /// The mesh of an archive, running.
 fn open(archive: &str) -> Mesh {
+    start_peers(unpack(archive), "", &["peer-1", "peer-2", "peer-3"], SECRET, &[])
+}
+
+fn unpack(archive: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(dir.path()).status().unwrap();
     assert!(unpacked.success(), "tar cannot unpack {archive}");
-    let mut peers = vec![Peer::start(dir.path(), "peer-1", SECRET, &["--listen", LISTEN])];
+    dir
+}
+
+/// Starts the peers whose data directories are in a folder of an unpacked archive.
+fn start_peers(dir: TempDir, folder: &str, names: &[&str], secret: &str, environment: &[(&str, &str)]) -> Mesh {
+    let start =
+        |name, options: &[&str]| Peer::start_among(&dir.path().join(folder), name, secret, options, environment);
+    let mut peers = vec![start(names[0], &["--listen", LISTEN])];
     let join = peers[0].address.clone();
     // They remember each other where they were, which is not where they are.
-    let options = ["--listen", LISTEN, "--join", &join];
-    peers.extend(["peer-2", "peer-3"].map(|name| Peer::start(dir.path(), name, SECRET, &options)));
+    peers.extend(names[1..].iter().map(|name| start(name, &["--listen", LISTEN, "--join", &join])));
     let mesh = Mesh { peers, dir };
     mesh.settle();
     mesh

@@ -106,7 +106,7 @@ store_objects() {
     seq 3000 | shoal put - files/chunked.txt
     echo quick | shoal put - quick/a.txt
     echo team | shoal put - team/tmp/a.txt
-    # Two chunks.
+    # A chunk of full size, with one replica.
     head -c 17000000 /dev/zero | shoal put - single/zeros.bin
     printf 'zip;city\n01067;Dresden\n53111;Bonn\n' >places.csv
     shoal put places.csv files/places.csv --read "delim => ';', types => {'zip': 'VARCHAR'}"
