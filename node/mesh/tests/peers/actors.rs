@@ -28,7 +28,7 @@ impl Actor for Counter {
             Order::Add(amount) => self.0 += amount,
             Order::AddAndPanic => {
                 self.0 += 1;
-                panic!("out of tea");
+                panic!("coffee is not supported, and we are out of tea");
             }
             Order::Ring => context.set_alarm(Duration::from_millis(100)),
         }
@@ -71,6 +71,7 @@ async fn calls_at_all_peers_count_once_and_a_panic_changes_nothing() {
     assert_eq!(totals, Vec::from_iter(1..=90));
 
     let (panic, added) = tokio::join!(call(&peers[0], Order::AddAndPanic), call(&peers[0], Order::Add(10)));
+    assert_eq!(panic.as_ref().unwrap_err().code(), Some(shoal_mesh::ErrorCode::TaskFailed));
     let panic = panic.unwrap_err().to_string();
     assert!(panic.contains(concat!("out of tea, at ", file!(), ":")), "{panic}");
     assert!(peers[..2].iter().any(|host| panic.contains(&format!("({})]", host.id().short()))), "{panic}");

@@ -1,6 +1,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::TryStreamExt;
 use futures::future::{BoxFuture, FutureExt};
 use shoal_ports::FrameStream;
 use shoal_types::{ChunkId, Etag, Format, InputPin, Manifest, ProgramFile, ProgramLimits};
