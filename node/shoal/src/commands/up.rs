@@ -29,7 +29,7 @@ use shoal_host::{
 use shoal_mesh::host::{PeerStore, listening_addresses, wait_until_joined};
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{Peer, StopReason, ready_layout, remembered_layout, remembered_name, remembered_secrets};
-use shoal_types::{Layout, PeerInfo, RoleChange, SecretText};
+use shoal_types::{PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
 
 pub(crate) use self::args::UpArgs;

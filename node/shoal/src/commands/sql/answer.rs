@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use shoal_cli::answer::{CopyTarget, OutputFormat, Sink, WriteOptions};
 use shoal_cli::failure::Failure;
-use shoal_engine::{Named, NamedQueries, ScriptStatement};
+use shoal_engine::{NamedQueries, NamingOutcome, ScriptStatement};
 use shoal_gateway::view::JobView;
 use shoal_types::{Format, is_remote_url};
 
@@ -57,10 +57,10 @@ pub(super) async fn apply_temporary(
             }
         }
     }
-    if let Some(Named::Query(tried)) = &outcome {
+    if let Some(NamingOutcome::Query(tried)) = &outcome {
         session.answer(tried, None).await?;
     }
-    if statement.names_query() && outcome != Some(Named::Dropped) && std::io::stderr().is_terminal() {
+    if statement.names_query() && outcome != Some(NamingOutcome::Dropped) && std::io::stderr().is_terminal() {
         eprintln!(
             "nothing is stored: a name without a schema lasts for this script; to keep the rows, write SCHEMA.NAME"
         );
