@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Writes three meshes into an archive, with as many kinds of stored value as a script can produce:
 #
-#   peer-1 … peer-3   objects, tables, streams, actors, jobs and settings. peer-3 is killed, and the others are stopped
+#   peer-1 … peer-3   objects, tables, streams, actors, jobs and settings. Only peer-3 is killed
 #   backup            two snapshots of that mesh, with its keys and credentials
 #   notes             the ids, tokens and times that the tests need
 #   zones             six members in three zones, the smallest mesh whose layout has the balanced rule

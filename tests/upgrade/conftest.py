@@ -8,20 +8,15 @@ from pathlib import Path
 
 import pytest
 
-pytest.register_assert_rewrite("load", "mixed_mesh")
+pytest.register_assert_rewrite("load", "releases")
 
-from mixed_mesh import NEW, OLD, MixedMesh, release_of
-
-
-@pytest.fixture(scope="session", autouse=True)
-def two_releases() -> None:
-    assert release_of(OLD) < release_of(NEW), "the old binary is not of an earlier release"
+from releases import Mesh
 
 
 @pytest.fixture
-def mesh(tmp_path: Path) -> Iterator[MixedMesh]:
+def mesh(tmp_path: Path) -> Iterator[Mesh]:
     with ExitStack() as stack:
-        mesh = MixedMesh(tmp_path, stack)
+        mesh = Mesh(tmp_path, stack)
         yield mesh
         for peer in mesh.peers.values():
             assert peer.process.poll() is None and "panicked" not in peer.log(), peer.log()

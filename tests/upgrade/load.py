@@ -1,19 +1,21 @@
-"""Writers and readers that never pause, through all peers and with clients of both releases."""
+"""Writers and readers that never pause, through each peer in turn and with the client of its release."""
 
 from __future__ import annotations
 
 import hashlib
 import itertools
 import random
+import tempfile
 import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
+from pathlib import Path
 
 from harness import PATIENCE_SECONDS, Shoal
-from mixed_mesh import MixedMesh, eventually
+from releases import Mesh, eventually
 
 #: The exit code after which the manual says to repeat a command. Any other failure fails the test.
 MESH_TROUBLE = 3
@@ -38,10 +40,11 @@ def request_id(kind: str, number: int) -> str:
 class Load:
     """Each kind of write stores the numbers from 0 on, and repeats one under its id until it is acknowledged."""
 
-    def __init__(self, mesh: MixedMesh) -> None:
+    def __init__(self, mesh: Mesh) -> None:
         self.mesh = mesh
+        #: The peers that get its commands.
+        self.numbers = list(mesh.peers)
         self.done: Counter[str] = Counter()
-        self.repeated: list[str] = []
         self._key = mesh.json(0, "key", "new", "load")["token"]
         self._kinds = [self.put, self.append, self.insert, self.feed, self.query]
         self._threads: list[Future[None]] = []
@@ -50,6 +53,7 @@ class Load:
 
     @contextmanager
     def running(self) -> Iterator[None]:
+        self._stop.clear()
         with ThreadPoolExecutor(len(self._kinds)) as pool:
             self._threads = [pool.submit(self._repeat, kind) for kind in self._kinds]
             try:
@@ -59,12 +63,8 @@ class Load:
         for thread in self._threads:
             thread.result()
 
-    def pass_every_peer(self) -> None:
-        """Waits until each kind has gone through each client of each peer, and the sink has caught up with that."""
-        self.advance(len(self.mesh.clients()) + 1)
-
     def advance(self, steps: int) -> None:
-        """Waits until each kind has been done so many more times, and the sink has caught up with that."""
+        """Waits until each kind has been done `steps` more times, and the sink has caught up with that."""
         goal = {kind.__name__: self.done[kind.__name__] + steps for kind in self._kinds}
 
         def is_reached() -> bool:
@@ -73,18 +73,18 @@ class Load:
             return all(self.done[kind] >= count for kind, count in goal.items())
 
         eventually("the load's progress", is_reached)
-        self._until_delivered(goal["feed"])
+        self.mesh.until_rows(self.numbers[-1], "FROM shop.events", goal["feed"])
 
     def check(self, shoal: Shoal) -> None:
         """Every acknowledged write is there once, and nothing else is."""
-        folder = shoal.home / "objects"
+        folder = Path(tempfile.mkdtemp(dir=shoal.home))
         shoal.run("get", "files/", f"{folder}/")
         objects = {file.name: file.read_bytes() for file in folder.iterdir()}
         assert objects == {f"{n}.bin": content(n) for n in range(self.done["put"])}
         assert shoal.run("cat", "logs/all.txt").split() == [str(n) for n in range(self.done["append"])]
         assert shoal.rows("SELECT n FROM shop.orders ORDER BY n") == [(n,) for n in range(self.done["insert"])]
         fed = range(self.done["feed"])
-        self._until_delivered(len(fed))
+        self.mesh.until_rows(self.numbers[-1], "FROM shop.events", len(fed))
         for table in ("live.events", "shop.events"):
             assert shoal.rows(f"SELECT n FROM {table} ORDER BY n") == [(n,) for n in fed]
         assert shoal.rows("FROM live.totals ORDER BY n") == [(n, 1, 3.75) for n in fed]
@@ -100,7 +100,7 @@ class Load:
         self._ask(n, "sql", "--request-id", f"order-{n}", f"INSERT INTO shop.orders VALUES ({n})")
 
     def feed(self, n: int) -> None:
-        file = self.mesh.owner.home / "event.jsonl"
+        file = self.mesh.home / "event.jsonl"
         file.write_text(f'{{"n": {n}, "price": 2.5}}\n')
         self._ask(n, "append", str(file), "live/events", "--id", request_id("feed", n))
 
@@ -120,16 +120,11 @@ class Load:
         until = time.monotonic() + PATIENCE_SECONDS
         turns = itertools.count(turn)
         while True:
-            clients = self.mesh.clients()
-            client = clients[next(turns) % len(clients)].given(SHOAL_KEY=self._key)
+            numbers = self.numbers
+            client = self.mesh[numbers[next(turns) % len(numbers)]].given(SHOAL_KEY=self._key)
             done = client.attempt(*command, stdin=stdin)
             if done.returncode == 0:
                 return done.stdout
             failure = f"{client.binary} {' '.join(command)} at {client.home.name}: {done.stderr.decode()}"
             assert done.returncode == MESH_TROUBLE and time.monotonic() < until, failure
-            self.repeated.append(failure)
             time.sleep(0.2)
-
-    def _until_delivered(self, rows: int) -> None:
-        query = ("sql", "--format", "csv", f"SELECT count(*) >= {rows} AS whole FROM shop.events")
-        eventually("the sink's delivery", lambda: b"true" in self.mesh[0].attempt(*query).stdout)
