@@ -72,6 +72,13 @@ def test_an_overwrite_spares_functions(here: shoal.Folder) -> None:
         here.sql("COPY (SELECT 1) TO 's/' (FORMAT parquet, OVERWRITE true)")
 
 
+def test_the_message_of_an_exception_does_not_choose_the_error_code(here: shoal.Folder) -> None:
+    here.sql("CREATE FUNCTION f(x INT) RETURNS INT LANGUAGE python AS $$ return int('codec not supported') $$")
+    with pytest.raises(shoal.Error, match="codec not supported") as failure:
+        column(here, "SELECT f(0)")
+    assert failure.value.code == "task_failed"
+
+
 def test_large_results_stay_with_their_rows(here: shoal.Folder) -> None:
     here.sql("CREATE FUNCTION f(x INT) RETURNS TEXT LANGUAGE python AS $$ return 'a' * (100_000 + x) $$")
     assert column(here, "SELECT octet_length(f(i)) - i FROM range(101) r(i)") == [100_000] * 101

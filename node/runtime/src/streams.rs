@@ -43,7 +43,7 @@ use shoal_objects::metadata::streams::{LiveChangeOutcome, Occupant};
 use shoal_objects::objects::Objects;
 use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{Connector, LiveCompute, Rows};
-use shoal_types::{Block, Error, Format, Live, Manifest, ObjectName, Result, ViewMode};
+use shoal_types::{Block, Error, Format, Live, Manifest, ObjectName, Result, StopCause, ViewMode};
 
 use crate::jobs::Jobs;
 use crate::streams::append::AppendAdmission;
@@ -55,6 +55,9 @@ use crate::streams::shared_reads::SharedReads;
 
 /// The longest error that a register keeps, in characters.
 const ERROR_CHARS_MAX: usize = 1_000;
+
+/// Begins the text of a recorded error if waiting will not help.
+const STOPPED: &str = "it has stopped: ";
 
 /// Takes appends, and keeps the live names for which this peer is in rank.
 pub(crate) struct Streams {
@@ -142,10 +145,16 @@ impl Streams {
 
     /// Records why a name makes no progress, or that it does again. Nothing is recorded if it has
     /// moved on since `live` was read.
-    async fn report(&self, name: &ObjectName, live: &Live, error: Option<&Error>) {
+    async fn report(&self, name: &ObjectName, live: &Live, error: Option<&Error>, has_stopped: bool) {
+        let is_forbidden = matches!(error, Some(Error::Forbidden { .. }));
+        let stop_cause = match is_forbidden && matches!(self.check_owner(live).await, Err(Error::Forbidden { .. })) {
+            true => Some(StopCause::EndedKey),
+            false => has_stopped.then_some(StopCause::Failure),
+        };
+        let prefix = if stop_cause.is_some() { STOPPED } else { "" };
         let text = error.map(|error| match error.hint() {
-            hint if hint.is_empty() => error.to_string(),
-            hint => format!("{error}; {hint}"),
+            hint if hint.is_empty() => format!("{prefix}{error}"),
+            hint => format!("{prefix}{error}; {hint}"),
         });
         let text: Option<String> = text.map(|text| text.chars().take(ERROR_CHARS_MAX).collect());
         if text == live.error {
@@ -154,7 +163,7 @@ impl Streams {
         let reported = self.update(name, live.id, &[], |found| {
             let is_same = found.read == live.read && found.position == live.position && found.creator == live.creator;
             let is_news = is_same && found.error != text;
-            found.error.clone_from(&text);
+            (found.error, found.stop_cause) = (text.clone(), stop_cause);
             Ok(is_news)
         });
         if let Err(error) = reported.await {

@@ -83,7 +83,7 @@ pub use settings::MeshSettings;
 pub use slice::SliceProof;
 pub use streams::{
     AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, PlannerVersion,
-    Position, Run, Segment, ViewMode, WatermarkRule,
+    Position, Run, Segment, StopCause, ViewMode, WatermarkRule,
 };
 pub use transfer::{Location, Transfer, TransferOutcome, TransferUpdate};
 pub use usage::{LinkRoute, PeerLink, PeerUsage, ProcessUsage};

@@ -49,8 +49,19 @@ pub struct Live {
     pub position: Position,
     /// Why its keeper makes no progress, in words.
     pub error: Option<String>,
+    /// Set with `error` if waiting will not help. It has no meaning without that.
+    pub stop_cause: Option<StopCause>,
     /// The name that it is being moved to. It takes no other change meanwhile.
     pub moving_to: Option<ObjectName>,
+}
+
+/// Why a source, a view or a sink has stopped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StopCause {
+    /// Its query keeps failing.
+    Failure,
+    /// The key of its owner was removed or has expired.
+    EndedKey,
 }
 
 /// Kept rows of a view. Merging runs gives a run again.
@@ -87,6 +98,7 @@ impl Live {
             late_rows: 0,
             position: Position::default(),
             error: None,
+            stop_cause: None,
             moving_to: None,
             definition,
         }

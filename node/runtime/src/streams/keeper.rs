@@ -32,9 +32,6 @@ const ERROR_PAUSE_MAX: Duration = Duration::from_secs(10);
 /// A failure that may pass is recorded once it has come so often in a row.
 const FAILURES_UNTOLD: u32 = 3;
 
-/// The recorded error of a live name begins with this if waiting will not help.
-pub(super) const STOPPED: &str = "it has stopped: ";
-
 pub(super) struct Keeper {
     streams: Arc<Streams>,
     name: ObjectName,
@@ -131,9 +128,7 @@ impl Keeper {
             && live.definition.kind == LiveKind::View
             && (error.class() != ErrorClass::Retry || self.failures >= FAILURES_UNTOLD)
         {
-            let stop = (has_stopped(error, self.failures) && !error.to_string().starts_with(STOPPED))
-                .then(|| error.reworded(format!("{STOPPED}{error}")));
-            streams.report(&name, &live, Some(stop.as_ref().unwrap_or(error))).await;
+            streams.report(&name, &live, Some(error), has_stopped(error, self.failures)).await;
         }
         next
     }
@@ -222,7 +217,7 @@ impl Duties {
             return Ok(if is_whole { NextCheck::AtHint(took.min(POLL)) } else { NextCheck::Now });
         }
         if !has_work {
-            streams.report(name, view, None).await;
+            streams.report(name, view, None, false).await;
         }
         Ok(NextCheck::AtHint(if view.definition.is_append_only() { Duration::ZERO } else { PACE }))
     }

@@ -9,11 +9,7 @@ use shoal_types::{Caller, Error, Key, KeyName, Live, LiveKind, ObjectName, Reach
 use crate::jobs::tables::Tables;
 use crate::streams::Streams;
 use crate::streams::catalog::check_rows;
-use crate::streams::keeper::STOPPED;
 use crate::streams::pipe::connector_folder;
-
-/// The command that makes a stopped name go on.
-pub(super) const ADOPT: &str = "shoal key adopt";
 
 /// What stands for the statement of a live name if that may name places of others.
 pub(super) const HIDDEN_STATEMENT: &str = "-- shown only to a key that reaches all that it reads and writes";
@@ -29,8 +25,8 @@ impl Streams {
     pub(super) async fn check_owner(&self, live: &Live) -> Result<()> {
         let Some(key) = owner_of(live) else { return Ok(()) };
         let Some(ending) = self.jobs.keys.ending_of(key).await? else { return Ok(()) };
-        let hint = format!("an admin gives it to another key with: {ADOPT} NEW --from {}", key.name);
-        Err(Error::forbidden(format!("{STOPPED}{ending}"), hint))
+        let hint = format!("an admin gives it to another key with: shoal key adopt NEW --from {}", key.name);
+        Err(Error::forbidden(ending, hint))
     }
 
     /// Gives `heir` the live names of all other keys that are or were called `from`, and returns them. It changes

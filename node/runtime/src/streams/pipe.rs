@@ -178,7 +178,7 @@ impl Pipe {
         if self.failures > FAILURES_UNTOLD
             && let Ok(Some(live)) = self.read().await
         {
-            self.streams.report(&self.name, &live, Some(error)).await;
+            self.streams.report(&self.name, &live, Some(error), false).await;
             if let Err(error) = self.renew_retained(&live).await {
                 tracing::debug!(%error, name = %self.name, "could not note the log that a slot keeps");
             }

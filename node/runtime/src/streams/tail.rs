@@ -5,11 +5,9 @@ use std::sync::Arc;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use shoal_ports::Rows;
-use shoal_types::{Error, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result};
+use shoal_types::{Error, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, StopCause};
 
-use crate::streams::Streams;
-use crate::streams::keeper::STOPPED;
-use crate::streams::ownership::ADOPT;
+use crate::streams::{STOPPED, Streams};
 
 /// About so many bytes are read at once, and one segment at least.
 const BATCH_BYTES_MAX: u64 = 8 << 20;
@@ -39,10 +37,13 @@ impl Streams {
     async fn require_running(&self, name: &ObjectName, live: Arc<Live>) -> Result<()> {
         let mut open = vec![(name.clone(), live)];
         while let Some((name, view)) = open.pop() {
-            if let Some(why) = view.error.as_deref().and_then(|error| error.strip_prefix(STOPPED)) {
-                let hint = match why.contains(ADOPT) {
-                    true => "",
-                    false => "if a row makes its query fail, create it again with a guard such as TRY_CAST or nullif",
+            if let Some((error, cause)) = view.error.as_deref().zip(view.stop_cause) {
+                let why = error.trim_start_matches(STOPPED);
+                let hint = match cause {
+                    StopCause::EndedKey => "",
+                    StopCause::Failure => {
+                        "if a row makes its query fail, create it again with a guard such as TRY_CAST or nullif"
+                    }
                 };
                 return Err(Error::invalid(format!("the {} '{name}' has stopped: {why}", view.definition.kind), hint));
             }

@@ -153,7 +153,7 @@ impl NameValue {
                 UpgradedName::Tombstone { nonce, requests: appends, deleted_ms }
             }
             Self::Live { mut live, appends } => {
-                live.upgrade_definition();
+                live.upgrade();
                 UpgradedName::Stream { live, requests: appends }
             }
         }

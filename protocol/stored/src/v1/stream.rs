@@ -34,6 +34,14 @@ pub(super) struct Live {
     position: Position,
     error: Option<String>,
     moving_to: Option<String>,
+    #[serde(skip_deserializing)]
+    stop_cause: Option<StopCause>,
+}
+
+#[derive(Serialize)]
+enum StopCause {
+    Failure,
+    EndedKey,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -155,7 +163,12 @@ pub(super) struct SlotMembers {
 }
 
 impl Live {
-    pub(super) fn upgrade_definition(&mut self) {
+    /// Fills the fields that version 1 keeps in texts.
+    pub(super) fn upgrade(&mut self) {
+        let why = self.error.as_ref().and_then(|error| error.strip_prefix("it has stopped: "));
+        self.stop_cause =
+            why.map(|why| if why.contains("shoal key adopt") { StopCause::EndedKey } else { StopCause::Failure });
+
         let LiveDefinition { engine, planner_version, .. } = &mut self.definition;
         if let Some(prefix) = ENGINE_PREFIXES.iter().find(|prefix| engine.starts_with(prefix)) {
             *engine = engine.slice(prefix.len()..);

@@ -257,7 +257,6 @@ impl Consensus {
 }
 
 /// An event for a running proposal.
-#[expect(clippy::large_enum_variant, reason = "nearly all of them are answers")]
 enum Event {
     Answer(u32, PeerId, Result<Response>),
     Retry {

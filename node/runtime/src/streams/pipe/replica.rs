@@ -111,7 +111,7 @@ impl Pipe {
     pub(super) async fn show_obstacle(&mut self, obstacle: String) -> Result<(), PipeStop> {
         self.live = self.read().await?.filter(|found| is_in_place(found, &self.live)).ok_or(PipeStop::Overtaken)?;
         self.streams.check_owner(&self.live).await?;
-        self.streams.report(&self.name, &self.live, Some(&Error::invalid(obstacle, ""))).await;
+        self.streams.report(&self.name, &self.live, Some(&Error::invalid(obstacle, "")), false).await;
         Ok(())
     }
 }
