@@ -6,7 +6,7 @@ use bytes::Bytes;
 use shoal_ports::{RegisterPut, Store, StoreUsage};
 use shoal_types::{
     Ballot, ChunkId, DiskState, HashedChunk, Layout, Member, MeshId, PeerId, RegisterEntry, RegisterKey, RegisterPlace,
-    RegisterSpan, ReplicationFactor, Result, wire,
+    RegisterSpan, ReplicationFactor, Result,
 };
 
 use super::{broken, world};
@@ -165,9 +165,9 @@ fn a_false_layout_on_a_disk_is_found() {
         since: 0,
     };
     let layout = |n| Layout { version: 2, ..Layout::first(MeshId::from_bytes([1; 16]), member(n), 3) };
-    store.note_put("layout", &wire::encode(&layout(1)).unwrap()).unwrap();
+    store.note_put("layout", &shoal_stored::encode(&layout(1)).unwrap()).unwrap();
     store.note_put("addresses", b"whatever").unwrap();
     assert_eq!(broken(&world), []);
-    store.note_put("layout", &wire::encode(&layout(2)).unwrap()).unwrap();
+    store.note_put("layout", &shoal_stored::encode(&layout(2)).unwrap()).unwrap();
     found(&world, "same-owners", "is not the one that others have");
 }

@@ -59,7 +59,7 @@ fn a_member_that_is_given_up_frees_full_disks_and_joins_again_if_it_returns() {
         kill(&mesh, 2).await;
         mesh.remove(0, "b/goes").await;
         for host in [0, 1] {
-            mesh.world.state().hosts[host].disk.set_free_bytes(Some(4096));
+            mesh.world.state().hosts[host].disk.set_free_bytes(Some(8192));
         }
         mesh.pass(3 * GRACE).await;
         for (after_secs, is_offered) in [(0, false), (900, true)] {

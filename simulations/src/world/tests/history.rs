@@ -285,3 +285,19 @@ fn former_versions_go_whatever_comes_before_them() {
         assert!(!mesh.told(1).await && mesh.told(2).await);
     });
 }
+
+#[test]
+fn no_chunk_is_collected_while_a_value_of_a_later_release_may_list_it() {
+    mesh(20, |mesh| async move {
+        let key = RegisterKey::Object(name("b/later"));
+        mesh.put(0, OBJECT, 1).await;
+        let copies = mesh.copies();
+        mesh.plant(&key, &Bytes::from_static(&[shoal_stored::VERSION + 1, 0xa0]));
+        mesh.remove(0, OBJECT).await;
+        mesh.pass(4 * GRACE).await;
+        assert_eq!(mesh.copies(), copies);
+
+        let removal = mesh.on(1, |peer| async move { peer.remove(name("b/later"), PutCondition::Always).await }).await;
+        assert!(removal.unwrap_err().to_string().ends_with("upgrade this peer"));
+    });
+}

@@ -159,7 +159,7 @@ impl Gc {
         self.timeout("a collection", COLLECTION_TIME_MAX, rpc::first_frame(&mut reader, member)).await
     }
 
-    pub(crate) fn collect_here(&self, is_dry_run: bool) -> ServiceFuture<'_, Result<Garbage>> {
+    fn collect_here(&self, is_dry_run: bool) -> ServiceFuture<'_, Result<Garbage>> {
         Box::pin(async move {
             if is_dry_run {
                 return self.count().await;

@@ -13,7 +13,7 @@ use crate::objects::Objects;
 use crate::objects::request::ContentOptions;
 
 /// The record of a small write fits into its register with this limit, and so needs no chunk.
-const RECORD_INLINE_BYTES_MAX: usize = 6 << 10;
+const RECORD_INLINE_BYTES_MAX: usize = 8 << 10;
 
 /// Stored bytes that have no name yet. Their chunks are kept for as long as this lives.
 pub struct UnpublishedObject {

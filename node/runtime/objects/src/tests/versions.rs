@@ -136,11 +136,10 @@ async fn delete_markers_expire_with_their_versions() {
 }
 
 #[tokio::test]
-async fn a_value_of_a_later_release_is_refused_and_kept_with_its_chunks() {
+async fn a_value_of_a_later_release_is_refused_and_never_rewritten() {
     for services in [alone().await, with_history().await] {
         let (metadata, key) = (&services.metadata, RegisterKey::Object(name("x")));
-        put(&services, "x", &[7; 10_000], Attributes::default()).await;
-        let chunk = metadata.read(&name("x")).await.unwrap().unwrap().chunks[0].id;
+        put(&services, "x", b"x", Attributes::default()).await;
         let later = bytes::Bytes::from_static(&[shoal_stored::VERSION + 1, 0xa0]);
         store(&services, key.clone(), later.clone()).await;
 
@@ -155,7 +154,6 @@ async fn a_value_of_a_later_release_is_refused_and_kept_with_its_chunks() {
             write(PutCondition::IfAbsent).await,
             metadata.remove(&name("x"), &PutCondition::Always.into(), false).await.map(drop),
             metadata.remove(&name("x"), &PutCondition::Always.into(), true).await.map(drop),
-            services.gc.collect_here(false).await.map(drop),
         ];
         for (number, refusal) in refusals.into_iter().enumerate() {
             assert!(
@@ -164,6 +162,5 @@ async fn a_value_of_a_later_release_is_refused_and_kept_with_its_chunks() {
             );
         }
         assert_eq!(services.ports.store.register_get(&key).unwrap().unwrap().value, Some(later));
-        assert!(services.ports.store.chunk_len(chunk).unwrap().is_some());
     }
 }

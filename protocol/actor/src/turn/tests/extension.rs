@@ -132,7 +132,7 @@ fn idle_callers_leave_the_head_and_their_batches_still_count_once() {
             archives.insert(u64::from(turn), archive);
         }
     }
-    assert!(shoal_stored::encode(&head).unwrap().len() < 200 && archives.len() == 3, "{head:?}");
+    assert!(shoal_stored::encode(&head).unwrap().len() < 700 && archives.len() == 3, "{head:?}");
     assert!(head.archives_to_search(&batch(&head, 0, u64::MAX, "")).is_empty());
 
     let oldest = head.archives_to_search(&first).last().unwrap().id;

@@ -84,9 +84,17 @@ fn a_sick_member_restarts_with_the_layout_that_it_has_stored_and_catches_up() {
             set(&trial, SICK, sickness, true);
             trial.strike(Join { within: Span(ms(1)) }, &[3], None);
             trial.seconds(60).await;
-            let (latest, is_unstored) = (version(SICK), matches!(sickness, Sickness::ReadOnly | Sickness::Hanging));
+            let store = trial.world.state().hosts[SICK as usize].running.as_ref().unwrap().store.clone();
+            let latest = version(SICK);
+            let stored = match sickness {
+                Sickness::ReadOnly | Sickness::Hanging => first,
+                Sickness::ChunksReadOnly => latest,
+                // It stores the layouts that fit into the last page of its log.
+                Sickness::Full => shoal_runtime::remembered_layout(&*store).unwrap().unwrap().version,
+            };
+            drop(store);
             assert!(latest > first, "{sickness:?}");
-            assert_eq!(trial.peer(SICK).is_layout_unstored(), is_unstored, "{sickness:?}");
+            assert_eq!(trial.peer(SICK).is_layout_unstored(), stored < latest, "{sickness:?}");
             same_owners.check(&trial.world, Moment::Tick);
             assert_eq!(trial.put(SICK, "t/small", 10).await.0, Ok(()), "{sickness:?}");
 
@@ -96,7 +104,7 @@ fn a_sick_member_restarts_with_the_layout_that_it_has_stored_and_catches_up() {
             set(&trial, SICK, sickness, false);
             trial.world.start(HostId(SICK));
             trial.seconds(1).await;
-            assert_eq!(version(SICK), if is_unstored { first } else { latest }, "{sickness:?}");
+            assert_eq!(version(SICK), stored, "{sickness:?}");
             same_owners.check(&trial.world, Moment::Tick);
 
             trial.seconds(90).await;
