@@ -126,8 +126,9 @@ def test_a_call_that_kills_its_process_fails_alone_and_none_runs_again(mesh: sho
     # The second time they go together.
     assert mesh.submit(risky, 0).result() == 0
     futures = {number: mesh.submit(risky, number) for number in range(1, 20)}
-    with pytest.raises(shoal.Error, match="the process of 'risky' ended with exit code 3"):
+    with pytest.raises(shoal.Error, match="the process of 'risky' ended with exit code 3") as ended:
         futures.pop(7).result()
+    assert ended.value.code == "task_failed"
     with pytest.raises(shoal.Error, match="signal 11"):
         futures.pop(12).result()
     assert [future.result() for future in futures.values()] == list(futures)

@@ -15,7 +15,7 @@ import pytest
 import shoal
 from shoal._process import command
 
-from .conftest import need
+from .conftest import LocalMesh, need
 from .secure_mesh import attempt, start_mesh
 
 
@@ -82,6 +82,14 @@ def test_the_message_of_an_exception_does_not_choose_the_error_code(here: shoal.
 def test_large_results_stay_with_their_rows(here: shoal.Folder) -> None:
     here.sql("CREATE FUNCTION f(x INT) RETURNS TEXT LANGUAGE python AS $$ return 'a' * (100_000 + x) $$")
     assert column(here, "SELECT octet_length(f(i)) - i FROM range(101) r(i)") == [100_000] * 101
+
+
+def test_the_command_prints_the_rows_of_a_detached_query(peers: LocalMesh, workers: shoal.Mesh) -> None:
+    workers.register(lambda x: x + 1, "detached.f", parameters=[int], returns=int)
+    at_peer = ["--peer", peers.gateways[0]]
+    job = subprocess.check_output([command(), "sql", *at_peer, "--detach", "SELECT detached.f(1) AS y"], text=True)
+    result = [command(), "job", "result", *at_peer, "--format", "csv", job.strip()]
+    assert subprocess.check_output(result, text=True) == "y\n2\n"
 
 
 def test_a_view_calls_the_newest_definition(workers: shoal.Mesh) -> None:

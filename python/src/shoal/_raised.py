@@ -90,16 +90,22 @@ def exception_of(error: Error, function: Function) -> BaseException | None:
     return error_of_outcome(Outcome.RAISED, raised, function)
 
 
+def _task_failed(message: str, hint: str = "") -> Error:
+    error = Error(message, hint)
+    error.code = "task_failed"
+    return error
+
+
 def error_of_outcome(kind: Outcome, told: Any, function: Function) -> BaseException:
     """What a call raises that has no result."""
     if kind == Outcome.REFUSED:
         return Error(*told)
     if kind == Outcome.DIED:
         if told >= 0:
-            return Error(f"the process of '{function.name}' ended with exit code {told}")
+            return _task_failed(f"the process of '{function.name}' ended with exit code {told}")
         hint = "the machine may have run out of memory" if -told == _SIGKILL else ""
         description = "" if ON_WINDOWS else f" ({signal.strsignal(-told)})"
-        return Error(f"the process of '{function.name}' was ended by signal {-told}{description}", hint)
+        return _task_failed(f"the process of '{function.name}' was ended by signal {-told}{description}", hint)
     raised, text, *causes = told
     if raised is None:
         raised = Error("the function raised " + text.strip().rpartition("\n")[2])

@@ -26,7 +26,7 @@ impl Client {
         };
         let peer = &address.shown;
         let what = format!("the peer at {peer} runs Shoal {release}, and this client runs {OWN_RELEASE}: {error}");
-        error.reworded(what).with_hint(format!("upgrade the peer to {OWN_RELEASE}"))
+        error.reworded(what).with_hint(format!("upgrade the peer to {OWN_RELEASE}, or use a client of {release}"))
     }
 
     async fn release_at(&self, address: &Address) -> Option<String> {

@@ -22,6 +22,9 @@ pub struct JobDetailsView {
     pub takeovers: u32,
     #[serde(default)]
     pub runs_programs: bool,
+    /// Whether its answer is rows even if it runs programs.
+    #[serde(default)]
+    pub is_query: bool,
     /// Whether it has ended, and its answer is stored.
     #[serde(default)]
     pub has_answer: bool,
@@ -84,6 +87,7 @@ impl JobDetailsView {
             timeout_ms: details.options.timeout_ms,
             takeovers: details.takeovers,
             runs_programs: details.runs_programs,
+            is_query: details.is_query,
             has_answer: details.has_answer,
             kept_until_ms: details.kept_until_ms,
             waits: details.waits.iter().map(|wait| WaitView::new(wait, &name)).collect(),

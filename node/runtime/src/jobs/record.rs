@@ -195,6 +195,7 @@ impl JobRecord {
             options: self.options,
             takeovers: self.epoch,
             runs_programs: matches!(**work, JobWork::Program { .. }),
+            is_query: !matches!(**work, JobWork::Program { .. }),
             has_answer: false,
             kept_until_ms: None,
             waits: vec![JobWait::Takeover { coordinator: self.coordinator }],

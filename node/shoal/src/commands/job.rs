@@ -83,7 +83,7 @@ impl ResultArgs {
         let failover = Failover::new(self.target.client()?);
         let details = failover.ask(async |client| client.job_details(&self.id).await).await?;
         let request = JobRequest::Result { job: self.id.clone() };
-        if details.runs_programs {
+        if details.runs_programs && !details.is_query {
             if self.format.is_some() || self.output.is_some() || self.escape_formulas {
                 let what = "this job runs programs, whose output is printed as it is";
                 return Err(Failure::usage(what, format!("shoal job result {} > FILE", self.id)));

@@ -108,6 +108,8 @@ codes! {
     Contended = "contended";
     /// A partly delivered answer was lost, and computing it again gave other bytes.
     AnswerLost = "answer_lost";
+    /// A job began under another release, and must be submitted again.
+    InterruptedByUpgrade = "interrupted_by_upgrade";
 }
 
 impl Display for ErrorCode {

@@ -13,6 +13,9 @@ pub struct JobDetails {
     pub takeovers: u32,
     /// Whether it runs programs.
     pub runs_programs: bool,
+    /// Whether it is a query, whose answer is rows even if it calls programs. Records before 0.7.0 do not say.
+    #[serde(default)]
+    pub is_query: bool,
     /// Whether it has ended, and its answer is stored.
     pub has_answer: bool,
     /// Until when its record is kept (wall clock, ms since the epoch); `None` unless it has ended with one.

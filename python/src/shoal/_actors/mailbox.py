@@ -216,4 +216,6 @@ class Mailbox:
         elif cause.kind in ("invalid", *_FINAL):
             hint = explained(cause, self._constructor[0]).hint or hint
         why = _PROCESS.sub("its process", cause.message)
-        return ActorDied(f"the actor '{self.name}' on {self.connection.peer} has died: {why}", hint, cause.kind)
+        death = ActorDied(f"the actor '{self.name}' on {self.connection.peer} has died: {why}", hint, cause.kind)
+        death.code = cause.code
+        return death

@@ -148,7 +148,7 @@ async fn the_refusal_of_an_older_peer_names_both_releases() {
         async |version| Mocks::start(&[Mode::WithoutRoutes(version)]).await.client(None).jobs().await.unwrap_err();
     let older = refusal("0.6.0+3fa91c07be42").await;
     assert!(older.to_string().ends_with(&format!("runs Shoal 0.6.0, and this client runs {OWN}: no route")), "{older}");
-    assert_eq!(older.hint(), format!("upgrade the peer to {OWN}"));
+    assert_eq!(older.hint(), format!("upgrade the peer to {OWN}, or use a client of 0.6.0"));
     assert!(matches!(older, ClientError::Shoal(shoal_types::Error::Invalid { .. })), "it is not a missing object");
     for version in [OWN, "10.0.0"] {
         assert_eq!(refusal(version).await.to_string(), "no route");

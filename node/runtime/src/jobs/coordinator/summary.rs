@@ -1,6 +1,6 @@
 //! What a coordinator tells of its job: events, progress, and what it waits for.
 
-use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobGraph, JobState, JobSummary, JobWait, PeerId};
+use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobGraph, JobState, JobSummary, JobWait, JobWork, PeerId};
 
 use super::{CoordinatorPhase, CoordinatorState};
 use crate::jobs::coordinator::follower_link::CoordinatorNote;
@@ -47,6 +47,7 @@ impl CoordinatorState {
             options: self.record.options,
             takeovers: self.record.epoch,
             runs_programs: self.runs_programs(),
+            is_query: !matches!(*self.work, JobWork::Program { .. }),
             has_answer: false,
             kept_until_ms: None,
             waits: self.waits(),

@@ -232,7 +232,7 @@ impl Jobs {
         // A job with a client is durable only if it writes.
         match record.is_durable && (!record.options.is_detached || self.is_write(work)) {
             true => Error::unknown_outcome(what, "if its output is missing, submit it again"),
-            false => Error::invalid(what, "submit it again"),
+            false => Error::invalid(what, "submit it again").with_code(ErrorCode::InterruptedByUpgrade),
         }
     }
 
