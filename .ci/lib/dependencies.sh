@@ -13,15 +13,22 @@ restore_dependencies() {
   # Another checkout may replace them meanwhile. Cargo then compiles them.
   if copy_dependencies "$kept" "$target/partial" && [ -d "$kept" ]; then mv "$target/partial/debug" "$target/debug"; fi
   rm -rf "$target/partial"
+  # Cargo would take the patched crates of a fresh checkout as edited, and compile all that depends on them.
+  [ "$(cat "$kept/patches" 2>/dev/null)" != "$(patches_checksum)" ] || find "$root/patches" -exec touch -t 200001010000 {} +
 }
 
 # Keeps the compiled dependencies for the next checkout. A copy that was interrupted is never used.
 keep_dependencies() {
   local kept
   kept=$(kept_dependencies)
-  [ ! -d "$kept" ] || [ "$(dependencies_in "$kept")" != "$(dependencies_in "$target")" ] || return 0
+  [ "$(cat "$kept/patches" 2>/dev/null)" != "$(patches_checksum)" ] ||
+    [ "$(dependencies_in "$kept")" != "$(dependencies_in "$target")" ] || return 0
   rm -rf "$cache"/dependencies-*
-  copy_dependencies "$target" "$kept.partial" && mv "$kept.partial" "$kept"
+  copy_dependencies "$target" "$kept.partial" && patches_checksum >"$kept.partial/patches" && mv "$kept.partial" "$kept"
+}
+
+patches_checksum() {
+  (cd "$root" && find patches -type f | sort | xargs cat | cksum)
 }
 
 # Where the dependencies of this compiler are kept.

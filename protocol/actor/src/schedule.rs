@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use chrono::TimeZone;
-use chrono_tz::Tz;
 use croner::parser::{CronParser, FixedTimeRule, Year};
+use jiff::Timestamp;
+use jiff::tz::TimeZoneDatabase;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, ErrorCode, Result};
 
@@ -44,7 +44,7 @@ fn next_match(pattern: &str, zone: &str, after_ms: u64) -> Result<u64> {
     let refuse = |why: &dyn fmt::Display| {
         Error::invalid(format!("{:?} is not a usable cron expression: {why}", shown(pattern)), CRON_HINT)
     };
-    let zone: Tz = zone.parse().map_err(|_| {
+    let zone = TimeZoneDatabase::bundled().get(zone).map_err(|_| {
         Error::invalid(format!("there is no time zone {:?}", shown(zone)), "give a name such as UTC or Europe/Oslo")
             .with_code(ErrorCode::UndefinedTimeZone)
     })?;
@@ -53,9 +53,9 @@ fn next_match(pattern: &str, zone: &str, after_ms: u64) -> Result<u64> {
     }
     let parser = CronParser::builder().year(Year::Disallowed).fixed_time_rule(FixedTimeRule::NoWildcard).build();
     let cron = parser.parse(pattern).map_err(|error| refuse(&error))?;
-    let after = i64::try_from(after_ms / 1000).ok().and_then(|seconds| zone.timestamp_opt(seconds, 0).single());
-    let next = after.and_then(|after| cron.find_next_occurrence(&after, false).ok());
-    next.and_then(|next| next.timestamp_millis().try_into().ok()).ok_or_else(|| refuse(&"no time matches it"))
+    let after = i64::try_from(after_ms / 1000).ok().and_then(|seconds| Timestamp::from_second(seconds).ok());
+    let next = after.and_then(|after| cron.find_next_occurrence(&after.to_zoned(zone), false).ok());
+    next.and_then(|next| next.timestamp().as_millisecond().try_into().ok()).ok_or_else(|| refuse(&"no time matches it"))
 }
 
 impl fmt::Display for Schedule {
@@ -69,8 +69,6 @@ impl fmt::Display for Schedule {
 
 #[cfg(test)]
 mod tests {
-    use chrono::DateTime;
-
     use super::*;
 
     fn cron(pattern: &str, zone: &str) -> Schedule {
@@ -78,7 +76,7 @@ mod tests {
     }
 
     fn ms(time: &str) -> u64 {
-        DateTime::parse_from_rfc3339(time).unwrap().timestamp_millis() as u64
+        time.parse::<Timestamp>().unwrap().as_millisecond() as u64
     }
 
     #[test]
@@ -98,6 +96,12 @@ mod tests {
                 assert_eq!(nightly.next_ms(pair[0], pair[0] + 7), Ok(pair[1]), "{times:?}");
             }
         }
+    }
+
+    #[test]
+    fn an_alarm_follows_the_current_rules_of_its_zone() {
+        let next = cron("0 9 15 12 *", "America/Vancouver").next_ms(0, ms("2027-01-01T00:00:00Z"));
+        assert_eq!(next, Ok(ms("2027-12-15T16:00:00Z")));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Time zones, named and applied as in `java.time`.
 
 use chrono::{DateTime, Offset, TimeZone};
-use chrono_tz::{OffsetName, Tz, TzOffset};
+use chrono_tz::{Tz, TzOffset};
 use datafusion::common::Result;
 
 use super::calendar::{Date, MICROS_PER_DAY, MICROS_PER_SECOND, split, weekday};
@@ -98,7 +98,9 @@ impl SparkTimeZone {
     pub(crate) fn abbreviation_at(self, instant: i64) -> Option<String> {
         match self {
             Self::Fixed(_) => None,
-            Self::Region(region) => region_offset(region, instant).abbreviation().map(Into::into),
+            Self::Region(region) => {
+                Some(region_offset(region, instant).to_string()).filter(|name| !name.starts_with(['+', '-']))
+            }
         }
     }
 }
