@@ -54,7 +54,7 @@ fn next_match(pattern: &str, zone: &str, after_ms: u64) -> Result<u64> {
     let parser = CronParser::builder().year(Year::Disallowed).fixed_time_rule(FixedTimeRule::NoWildcard).build();
     let cron = parser.parse(pattern).map_err(|error| refuse(&error))?;
     let after = i64::try_from(after_ms / 1000).ok().and_then(|seconds| Timestamp::from_second(seconds).ok());
-    let next = after.and_then(|after| cron.find_next_occurrence(&after.to_zoned(zone), false).ok());
+    let next = after.and_then(|after| cron.find_next_occurrence(&after.to_zoned_datetime(zone), false).ok());
     next.and_then(|next| next.timestamp().as_millisecond().try_into().ok()).ok_or_else(|| refuse(&"no time matches it"))
 }
 
