@@ -41,7 +41,7 @@ pub(crate) use self::sql::{QueryDerivation, SqlQuery};
 pub use self::table_options::{ChangeShape, TableOptions};
 pub(crate) use self::table_request::{DeclaredSchemas, OptionalTable, TableFiles};
 pub use self::table_request::{FileChooser, TableRequest, declared_schema, partition_columns, table_files};
-pub(crate) use self::text_casts::text_cast_functions;
+pub(crate) use self::text_casts::{is_tick_count, read_cast_texts, respell_intervals, text_cast_functions};
 pub use self::write_request::{WriteCodec, WriteFormat, WriteMode, WriteRequest};
 
 /// Parses the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).

@@ -91,22 +91,6 @@ async fn times_that_lose_their_meaning_get_a_warning() {
 }
 
 #[tokio::test]
-async fn a_common_type_that_changes_values_gets_a_warning() {
-    let (as_text, rounded) = (Some("quoted number"), Some("become DECIMAL"));
-    check(&[
-        ("SELECT max(CASE WHEN id > 1 THEN id ELSE '0' END) FROM T", as_text),
-        ("SELECT if(id > 1, id, '0') FROM T", as_text),
-        ("SELECT ifnull(id, '0') FROM T", as_text),
-        ("SELECT id FROM T UNION ALL SELECT '0'", as_text),
-        ("SELECT CASE WHEN id > 1 THEN id ELSE 'none' END, coalesce(id, '0') FROM T", None),
-        ("SELECT id::DECIMAL(8, 2) FROM T UNION ALL SELECT 3e-20", rounded),
-        ("SELECT coalesce(id::DECIMAL(8, 2), id / 3e0) FROM T", rounded),
-        ("SELECT coalesce(id::DECIMAL(8, 2), 0.5) FROM T UNION ALL SELECT 1.25", None),
-    ])
-    .await;
-}
-
-#[tokio::test]
 async fn read_committed_warns_of_the_commits_that_it_misses() {
     let (mesh, mut session) = (Mesh::new(1), Session::default());
     for sql in

@@ -29,6 +29,20 @@ pub const CHOOSING_FUNCTIONS: [&str; 6] = ["coalesce", "nvl", "ifnull", "nullif"
 /// The operator behind arithmetic on ranks or lengths, which makes them signed there.
 pub const SIGNED: &str = "signed";
 
+/// The operator behind a rank that has passed through `nullif` or the like, which makes it an integer again.
+pub const SIGNED_CHOICE: &str = "signed choice";
+
+/// The operator behind an expression that makes one column of several values. It gives them their common type. Its
+/// right operand is that of [`WITH_LITERALS`].
+pub const COMMON_TYPE: &str = "common type";
+
+/// The operators behind `/` and `//`, which keep DataFusion from cutting a quotient to four places.
+pub const FULL_QUOTIENT: &str = "full quotient";
+pub const WHOLE_QUOTIENT: &str = "whole quotient";
+
+/// The operator behind a subquery that is a set operation. It gives each column the common type of its branches.
+pub const SET_OPERATION: &str = "set operation";
+
 /// Writes a number with a decimal comma, and passes other values on.
 pub const DECIMAL_COMMA: &str = "__decimal_comma";
 

@@ -14,12 +14,17 @@ use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Decimal128Type};
 use arrow::error::ArrowError;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue, exec_err, plan_err};
+use datafusion::functions::math::trunc;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    BinaryExpr, Cast, ColumnarValue, Expr, ExprSchemable, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
+    Signature, Volatility,
 };
 use datafusion::sql::sqlparser::ast::BinaryOperator;
+use shoal_arrow::function_names::{FULL_QUOTIENT, WHOLE_QUOTIENT};
 use shoal_arrow::walk::Walk;
+
+use crate::signed_counts::MIXED_INTEGER;
 
 /// An `f64` represents all integers up to this one exactly.
 const EXACT_MAX: u128 = 1 << 53;
@@ -58,12 +63,17 @@ pub(crate) fn ratio(above: i128, below: i128, scale: i8) -> f64 {
     }
 }
 
-/// Plans `a / b` where one is a decimal, and `a // b`.
+/// Plans `a / b` where one is a decimal, `a // b`, and the marks behind both.
 #[derive(Debug)]
 pub(crate) struct DecimalDivisionPlanner;
 
 impl ExprPlanner for DecimalDivisionPlanner {
     fn plan_binary_op(&self, mut expr: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
+        if let BinaryOperator::Custom(mark) = &expr.op
+            && [FULL_QUOTIENT, WHOLE_QUOTIENT].contains(&mark.as_str())
+        {
+            return Ok(PlannerResult::Planned(divide_mixed_integers(expr.left, mark == WHOLE_QUOTIENT, schema)));
+        }
         let truncates = expr.op == BinaryOperator::DuckIntegerDivide;
         if truncates {
             // `/` already truncates integers.
@@ -85,6 +95,21 @@ impl ExprPlanner for DecimalDivisionPlanner {
             true => Ok(PlannerResult::Planned(divide(expr.left, expr.right))),
             false => Ok(PlannerResult::Original(expr)),
         }
+    }
+}
+
+/// Corrects the quotient of a signed integer and a BIGINT UNSIGNED, which DataFusion cuts to four places.
+fn divide_mixed_integers(quotient: Expr, truncates: bool, schema: &DFSchema) -> Expr {
+    let is_mixed = |both: &BinaryExpr| match (both.left.get_type(schema), both.right.get_type(schema)) {
+        (Ok(DataType::UInt64), Ok(other)) | (Ok(other), Ok(DataType::UInt64)) => other.is_signed_integer(),
+        _ => false,
+    };
+    match quotient {
+        Expr::BinaryExpr(both) if both.op == Operator::Divide && is_mixed(&both) => match truncates {
+            true => Expr::Cast(Cast::new(Box::new(trunc().call(vec![Expr::BinaryExpr(both)])), MIXED_INTEGER)),
+            false => divide(*both.left, *both.right),
+        },
+        other => other,
     }
 }
 

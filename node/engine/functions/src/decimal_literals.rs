@@ -24,21 +24,25 @@ use crate::expressions::compared_operands;
 pub(crate) struct DecimalLiteralPlanner;
 
 impl ExprPlanner for DecimalLiteralPlanner {
-    fn plan_binary_op(&self, mut expr: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
+    fn plan_binary_op(&self, expr: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
         if !matches!(&expr.op, BinaryOperator::Custom(name) if name == WITH_LITERALS) {
             return Ok(PlannerResult::Original(expr));
         }
-        let texts = expr.right.as_literal().and_then(|texts| texts.try_as_str()?).unwrap_or_default();
-        let written = texts.split(' ').filter_map(|text| Some((text.parse::<f64>().ok()?.to_bits(), text))).collect();
-        let literals = Literals { written, schema };
-        let mut exact = expr.left.clone();
-        literals.settle(&mut exact);
-        // A product may have more digits after the point than a DECIMAL holds.
-        if exact.get_type(schema).is_ok() {
-            expr.left = exact;
-        }
-        Ok(PlannerResult::Planned(expr.left))
+        Ok(PlannerResult::Planned(with_decimal_literals(expr.left, &expr.right, schema)))
     }
+}
+
+/// Converts the literals of an expression that meet a decimal. `digits` has them as they are written.
+pub(crate) fn with_decimal_literals(expr: Expr, digits: &Expr, schema: &DFSchema) -> Expr {
+    let texts = digits.as_literal().and_then(|texts| texts.try_as_str()?).unwrap_or_default();
+    if texts.is_empty() {
+        return expr;
+    }
+    let written = texts.split(' ').filter_map(|text| Some((text.parse::<f64>().ok()?.to_bits(), text))).collect();
+    let mut exact = expr.clone();
+    Literals { written, schema }.settle(&mut exact);
+    // A product may have more digits after the point than a DECIMAL holds.
+    if exact.get_type(schema).is_ok() { exact } else { expr }
 }
 
 /// What an operand is. Operands that meet are together the greatest of their kinds.

@@ -6,7 +6,8 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split`, `text_tools` |
-//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `narrow_sum`, `normalize`, `number_*`, `only_value`, `opaque`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
+//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `narrow_sum`, `normalize`, `number_*`, `only_value`, `opaque`, `raise`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
+//! | the type of values that share a column | `common_type*` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
 //! | random values | [`volatile`] |
@@ -20,6 +21,8 @@ mod clock;
 mod co_moments;
 mod coalesce;
 mod collected;
+mod common_type;
+mod common_type_planner;
 mod date_diff;
 mod date_part;
 mod date_trunc;
@@ -44,6 +47,7 @@ mod only_value;
 mod opaque;
 mod patterns;
 mod percentile;
+mod raise;
 mod range_key;
 mod regexp_extract;
 mod regexp_replace;
@@ -69,6 +73,7 @@ mod zoned_series;
 pub use at_time_zone::UTC;
 pub use clock::TIMESTAMP;
 pub use co_moments::{CoMoments, moment_ratio};
+pub use common_type::{TypedValue, decimal_of, short_decimal, unify_with_exact_literals};
 pub use decimal_floats::{
     DOUBLE_DIGITS, float_as_decimal, is_wide_decimal, nearest_double, nearest_doubles, shortest_decimals,
 };
@@ -83,12 +88,12 @@ pub use normalize::{comparable_values, normalize, normalize_nan};
 pub use only_value::{only_value, several_rows_error};
 pub use opaque::opaque;
 pub use patterns::{translate_like, translate_similar};
+pub use raise::raises_error;
 pub use range_key::range_key;
 pub use registry::{aggregate_function, register, register_exact_division};
 pub use row_hash::{row_hash, sample_mark};
 pub use size_limit::{limit_all_sizes, with_folding_limit, with_size_limit};
 pub use sliding::FrameAggregator;
-pub use time_arithmetic::refuse_span_without_unit;
 pub use timestamp_casts::{TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit};
 pub use wide_decimals::{STORED_QUOTIENT_SCALE, exact_digits, is_quotient, wide_product, wide_quotient};
 pub use window_bounds::{later_by, window_start, window_starts};

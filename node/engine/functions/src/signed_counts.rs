@@ -10,14 +10,21 @@ use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, cast};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
-use shoal_arrow::function_names::SIGNED;
+use shoal_arrow::function_names::{SIGNED, SIGNED_CHOICE};
 
-/// Plans the operator [`SIGNED`].
+/// The common type of a signed and an unsigned BIGINT.
+pub(crate) const MIXED_INTEGER: DataType = DataType::Decimal128(20, 0);
+
+/// Plans the operators [`SIGNED`] and [`SIGNED_CHOICE`].
 #[derive(Debug)]
 pub(crate) struct SignedCountPlanner;
 
 impl ExprPlanner for SignedCountPlanner {
     fn plan_binary_op(&self, mut marked: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
+        if matches!(&marked.op, BinaryOperator::Custom(name) if name == SIGNED_CHOICE) {
+            let is_mixed = marked.left.get_type(schema).is_ok_and(|of| of == MIXED_INTEGER);
+            return Ok(PlannerResult::Planned(if is_mixed { cast(marked.left, DataType::Int64) } else { marked.left }));
+        }
         if !matches!(&marked.op, BinaryOperator::Custom(name) if name == SIGNED) {
             return Ok(PlannerResult::Original(marked));
         }

@@ -12,8 +12,6 @@ use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
-use shoal_arrow::error::external;
-use shoal_types::{Error, ErrorCode};
 
 use crate::clock::TIMESTAMP;
 use crate::intervals::{INTERVAL, as_interval, is_span, scaled_interval};
@@ -28,7 +26,6 @@ impl ExprPlanner for TimeArithmeticPlanner {
             && matches!(expr.right, Expr::Literal(ScalarValue::Utf8(_), _))
             && expr.left.get_type(schema).is_ok_and(|of| is_span(&of))
         {
-            refuse_span_without_unit(&expr.right)?;
             return Ok(PlannerResult::Original(RawBinaryExpr { right: cast(expr.right, INTERVAL), ..expr }));
         }
         let is_sum = matches!(expr.op, Plus | Minus);
@@ -54,17 +51,6 @@ impl ExprPlanner for TimeArithmeticPlanner {
             }
             op => PlannerResult::Original(RawBinaryExpr { op, left, right }),
         })
-    }
-}
-
-/// Refuses a text such as `'90'` beside an interval. Arrow would read months, and PostgreSQL reads seconds.
-pub fn refuse_span_without_unit(operand: &Expr) -> DfResult<()> {
-    match operand.as_literal().and_then(|value| value.try_as_str()?).filter(|it| it.trim().parse::<f64>().is_ok()) {
-        Some(number) => Err(external(
-            Error::invalid(format!("'{number}' is no INTERVAL"), format!("give it a unit: '{number} seconds'"))
-                .with_code(ErrorCode::InvalidTime),
-        )),
-        None => Ok(()),
     }
 }
 

@@ -29,18 +29,20 @@ mod round_casts;
 mod session_zone;
 mod short_circuit;
 mod size_limits;
+mod time_texts;
 mod time_units;
 mod try_casts;
 
 pub use checked_arithmetic::check_arithmetic;
 pub use compare_floats::CompareFloats;
-pub use conversions::{conversion_warnings, convert_types};
+pub use conversions::convert_types;
 pub use nan_constants::NormalizeInlinedNans;
 pub use overflow::{CheckConstantOverflow, fail_on_overflow};
 pub use rewrite_expressions::rewrite_expressions;
 pub use session_zone::{compute_in_zone, show_in_zone};
 pub(crate) use short_circuit::can_fail;
 pub use size_limits::with_size_limits;
+pub use time_texts::cast_time_texts;
 
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::LogicalPlan;

@@ -20,7 +20,7 @@ use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
 use datafusion::optimizer::eliminate_outer_join::EliminateOuterJoin;
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
-use shoal_functions::count_nodes;
+use shoal_functions::{count_nodes, raises_error};
 
 use crate::analyzer::can_fail;
 use crate::barriers::split_at_barrier;
@@ -115,8 +115,10 @@ fn split_terms(top: &Filter) -> Option<(Expr, LogicalPlan)> {
         let definition = input.schema().maybe_index_of_column(column).and_then(|at| definitions.get(at));
         definition.is_some_and(|definition| count_nodes(definition) > 1)
     };
+    // Further down, `error` would see rows that a join or another filter removes.
     let must_stay = |term: &Expr| {
-        must_stay_above(term, input)
+        raises_error(term)
+            || must_stay_above(term, input)
             || !blocked.is_empty() && term.column_refs().iter().any(|column| blocked.contains(&column.name))
             || !definitions.is_empty() && term.column_refs().iter().any(is_computed) && !stays_small(term, input)
     };

@@ -103,6 +103,11 @@ impl RelationPlanner for CorrectDependencies {
     }
 }
 
+/// Whether the relation that planners are offered is on its way to DataFusion's own.
+pub(crate) fn is_delegating() -> bool {
+    IS_DELEGATING.get()
+}
+
 fn correct(plan: LogicalPlan) -> DfResult<Transformed<LogicalPlan>> {
     let found = plan.dyn_apply_with_subqueries(|node| match node {
         LogicalPlan::Aggregate(aggregate) if true_dependencies(aggregate).is_some() => Ok(TreeNodeRecursion::Stop),

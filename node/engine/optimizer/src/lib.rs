@@ -20,6 +20,7 @@
 //! | `join_order` | reorders joins by estimated cost; see [`JoinOrder`] |
 //! | `lambda_variables` | keeps the variables of lambdas apart from columns; see [`RenumberLambdaVariables`] |
 //! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
+//! | `merged_rows` | types the columns of set operations and `VALUES`; see [`MergedRowsPlanner`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
 //! | `samples` | plans `TABLESAMPLE`; see [`expand_samples`] |
 //! | `shared_rows` | computes rows once for several readers; see [`SharedRows`] |
@@ -41,6 +42,7 @@ pub mod internals;
 mod join_order;
 mod lambda_variables;
 mod long_conditions;
+mod merged_rows;
 mod push_filters;
 mod samples;
 mod shared_rows;
@@ -49,8 +51,8 @@ mod time_windows;
 mod window_calls;
 
 pub use analyzer::{
-    CheckConstantOverflow, CompareFloats, NormalizeInlinedNans, analyze, analyze_without_dialect, check_arithmetic,
-    compute_in_zone, conversion_warnings, convert_types, fail_on_overflow, rewrite_expressions, show_in_zone,
+    CheckConstantOverflow, CompareFloats, NormalizeInlinedNans, analyze, analyze_without_dialect, cast_time_texts,
+    check_arithmetic, compute_in_zone, convert_types, fail_on_overflow, rewrite_expressions, show_in_zone,
     with_size_limits,
 };
 pub use barriers::BARRIER_COLUMN;
@@ -60,6 +62,7 @@ pub use functional_dependencies::CorrectDependencies;
 pub use join_order::JoinOrder;
 pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;
+pub use merged_rows::MergedRowsPlanner;
 pub use push_filters::PushFilters;
 pub use samples::{expand_samples, hash_sampled_rows};
 pub use shared_rows::SharedRows;

@@ -12,10 +12,11 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query, Select, UnaryOperator, VisitorMut};
-use shoal_arrow::function_names::{CHOOSING_FUNCTIONS, WITH_LITERALS};
+use shoal_arrow::function_names::{CHOOSING_FUNCTIONS, COMMON_TYPE, FULL_QUOTIENT, WHOLE_QUOTIENT, WITH_LITERALS};
 use shoal_types::{Error, Result};
 
 use crate::binder::{IsAggregate, group_keys, is_aggregate_call};
+use crate::common_types::marked_operand;
 use crate::desugar::with_point;
 use crate::tree;
 use crate::walk::{any_expression, walk};
@@ -80,6 +81,12 @@ impl VisitorMut for LiteralMarker<'_> {
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         let OpenExpression { literals, is_key, .. } = self.open.pop().unwrap_or_default();
         let below = literals.unwrap_or_default();
+        // The literals of a choice must be exact before it gets its type, also within a larger operation.
+        if let Expr::BinaryOp { op: BinaryOperator::Custom(name), right, .. } = expr
+            && name == COMMON_TYPE
+        {
+            **right = tree::text(below.join(" "));
+        }
         match self.open.last_mut().and_then(|parent| parent.literals.as_mut()).filter(|_| !is_key) {
             Some(literals) if matches!(expr, Expr::Value(_)) => literals.extend(with_point(expr)),
             Some(literals) => literals.extend(below),
@@ -97,6 +104,9 @@ impl VisitorMut for LiteralMarker<'_> {
 /// Whether an expression computes with its operands, compares them, or chooses one.
 fn is_operation(expr: &Expr) -> bool {
     use BinaryOperator::{Divide, Eq, Gt, GtEq, Lt, LtEq, Minus, Modulo, Multiply, NotEq, Plus};
+    if let Some(operand) = marked_operand(expr, &[COMMON_TYPE, FULL_QUOTIENT, WHOLE_QUOTIENT]) {
+        return is_operation(operand);
+    }
     match expr {
         Expr::BinaryOp { op, .. } => {
             matches!(op, Plus | Minus | Multiply | Divide | Modulo | Eq | NotEq | Lt | LtEq | Gt | GtEq)

@@ -16,11 +16,12 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
     self, BinaryOperator, Expr, Query, Select, SelectItem, TableAlias, TableFactor, UnaryOperator, VisitorMut,
 };
-use shoal_arrow::function_names::{CHOOSING_FUNCTIONS, SIGNED};
+use shoal_arrow::function_names::{CHOOSING_FUNCTIONS, FULL_QUOTIENT, SIGNED, SIGNED_CHOICE};
 use shoal_types::Error;
 
 use self::bare_calls::{BareCalls, is_constant};
 use crate::binder::normalize_name;
+use crate::common_types::{mark, marked_operand};
 use crate::postgres::TypedRewrite;
 use crate::table_statement::{cast, text};
 use crate::walk::{any_expression, rewrite_expressions, walk};
@@ -87,6 +88,11 @@ pub fn mark_exact_arithmetic(statement: &mut Statement, has_rank_fractions: bool
     let (counts, has_quotients) = (CountNames::of(statement), any_expression(statement, is_exact_mark));
     let is_exact = |name: String| EXACT.contains(&name.as_str()) || CHOOSING_FUNCTIONS.contains(&name.as_str());
     rewrite_expressions(statement, |part| {
+        if marked_operand(part, &[FULL_QUOTIENT]).is_some()
+            && let Expr::BinaryOp { left: quotient, .. } = part
+        {
+            sign_dividend(quotient, &ranks);
+        }
         if counts.are_computed_with(part) && !is_fraction(part) {
             if let Expr::UnaryOp { expr: count, .. } = part {
                 *part = tree::binary(tree::number(0), BinaryOperator::Minus, tree::take(count));
@@ -96,6 +102,29 @@ pub fn mark_exact_arithmetic(statement: &mut Statement, has_rank_fractions: bool
             TypedRewrite::Inexact.mark(part);
         }
     });
+}
+
+/// Makes integers of the ranks that are divided by a constant. `nullif(rank, 9)` and its like are DECIMALs.
+fn sign_dividend(quotient: &mut Expr, ranks: &BareCalls) {
+    use BinaryOperator::{Custom, Divide, Minus, Multiply, Plus};
+    let mut operands = match quotient {
+        Expr::BinaryOp { left, op: Custom(_), .. } => return sign_dividend(left, ranks),
+        Expr::BinaryOp { left, op: Divide, right } if is_constant(right) => vec![left.as_mut()],
+        _ => return,
+    };
+    while let Some(operand) = operands.pop() {
+        if ranks.has(operand) {
+            mark(operand, SIGNED_CHOICE);
+            continue;
+        }
+        match operand {
+            Expr::Nested(inner) | Expr::BinaryOp { left: inner, op: Custom(_), .. } => operands.push(inner),
+            Expr::BinaryOp { left, op: Plus | Minus | Multiply, right } => {
+                operands.extend([left.as_mut(), right.as_mut()]);
+            }
+            _ => {}
+        }
+    }
 }
 
 /// Casts all ranks and lengths to BIGINT, for a query in which a function or a subscript refuses them as they are.

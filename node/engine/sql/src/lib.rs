@@ -25,6 +25,7 @@
 //! | `limits` | bounds the depth and size of a statement |
 //! | `chains` | balances long chains of `AND`, `OR` and `UNION` |
 //! | `unsupported` | rewrites or refuses clauses that DataFusion would ignore |
+//! | `null_treatment` | gives `IGNORE NULLS` to the call that it belongs to |
 //! | `table_refs` | finds the tables that a statement reads |
 //! | `table_statement` | parses the statements that write or define tables, and builds their queries |
 //! | `rule` | translates defaults and constraints to and from a table's log |
@@ -36,6 +37,7 @@
 //! | `hidden_columns` | finds the uses of `_at` and `_append` |
 //! | `desugar` | rewrites the functions and clauses of other dialects |
 //! | `binder` | binds each name to a column |
+//! | `common_types` | marks the places where values need a common type |
 //! | `decimal_literals` | marks the literals that may meet a DECIMAL |
 //! | `exact_arithmetic` | marks the arithmetic of ranks, and of exact quotients |
 //! | `pivot_on` | reads `PIVOT … ON`, whose columns come from its rows |
@@ -46,6 +48,7 @@
 
 mod binder;
 mod chains;
+mod common_types;
 mod database_url;
 mod decimal_literals;
 mod desugar;
@@ -58,6 +61,7 @@ mod hidden_columns;
 mod keyword_names;
 mod limits;
 mod macros;
+mod null_treatment;
 mod parameters;
 mod pivot_on;
 pub mod postgres;
@@ -83,6 +87,7 @@ mod walk;
 mod words;
 
 pub use binder::{ColumnsByTable, IsAggregate, bind_names};
+pub use common_types::mark_common_types;
 pub use database_url::is_database_url;
 pub use decimal_literals::mark_decimal_literals;
 pub use desugar::desugar;

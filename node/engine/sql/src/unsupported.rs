@@ -20,6 +20,7 @@ use datafusion::sql::sqlparser::ast::{
 use shoal_types::{Error, Result};
 
 use crate::binder::{has_columns, normalize_name};
+use crate::null_treatment::reclaim_null_treatment;
 use crate::tree;
 use crate::walk::{flow, walk};
 
@@ -110,6 +111,7 @@ impl VisitorMut for IgnoredClauses {
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         let Expr::Function(function) = expr else { return ControlFlow::Continue(()) };
+        reclaim_null_treatment(function);
         let has_parameters = !matches!(function.parameters, FunctionArguments::None);
         refuse(has_parameters, &format!("{}(…)(…)", function.name), "put all arguments into one pair of parentheses")?;
         match clause_of_aggregates(function) {

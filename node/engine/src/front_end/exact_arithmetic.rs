@@ -2,10 +2,11 @@
 //!
 //! ```text
 //! within:  net / 100 is a decimal with 38 places,  rank - 1 is a BIGINT
-//! answer:  a DOUBLE,                               a DECIMAL
+//! answer:  a DOUBLE,                               a BIGINT
 //! ```
 //!
-//! An answer has the types that the query has without its [marks](shoal_sql::mark_exact_arithmetic).
+//! An answer has the types that the query has without its [marks](shoal_sql::mark_exact_arithmetic), but integers stay
+//! integers. In a materialized view of an earlier release they do not: `rank - 1` is a DECIMAL there.
 
 use std::sync::Arc;
 
@@ -15,6 +16,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, LogicalPlanBuilder, cast};
 use shoal_optimizer::{STORED_QUOTIENT_SCALE, convert_types, exact_digits, is_quotient, without_alias};
 use shoal_sql::postgres::BARE_NUMERIC;
+use shoal_types::PlannerVersion;
 
 use crate::planner::settle_types;
 use crate::postgres::WHOLE_NUMERIC;
@@ -39,6 +41,7 @@ pub(super) fn with_plain_types(
     exact: DfResult<LogicalPlan>,
     plain: DfResult<LogicalPlan>,
     quotients: Quotients,
+    version: PlannerVersion,
     session: &SessionState,
 ) -> DfResult<LogicalPlan> {
     let (exact, plain) = match (exact, plain) {
@@ -55,6 +58,7 @@ pub(super) fn with_plain_types(
     with_types(exact, &types, |at, of| match (plain_types.fields().get(at)?.data_type(), quotients) {
         (_, Quotients::Shown) if is_quotient(of) => Some(LONG_NUMERIC),
         (_, Quotients::Assigned | Quotients::Created) if is_quotient(of) => None,
+        _ if of.is_integer() && version >= PlannerVersion::CommonTypes => None,
         (to, _) => (*to != DataType::UInt64 && !(of.is_decimal() && to.is_decimal())).then(|| to.clone()),
     })
 }

@@ -16,15 +16,16 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::async_method;
 use shoal_arrow::error::external;
 use shoal_optimizer::{
-    analyze, compute_in_zone, conversion_warnings, expand_samples, hash_sampled_rows, show_in_zone, volatile,
+    MergedRowsPlanner, analyze, compute_in_zone, expand_samples, hash_sampled_rows, show_in_zone, volatile,
 };
 use shoal_sql::postgres::{CatalogNeeds, SystemRelation};
 use shoal_sql::{
     ColumnsByTable, CommaColumn, HiddenColumns, KEEP_SPELLINGS, MacroExpansion, Parameters, ParsedStatement,
     PythonFunction, QueryPart, RowAction, Session, SessionSettings, SqlDialect, StatementKind, TableAction, TableRef,
     TargetDefinition, ValueSample, Views, bind_names, bind_pivot_values, bind_session_functions, desugar,
-    has_exact_arithmetic, has_samples, inline_views, make_counts_signed, mark_decimal_literals, mark_exact_arithmetic,
-    needs_session, parse_table_statement, parse_with, setting_statement_tag, table_refs, unmark_exact_arithmetic,
+    has_exact_arithmetic, has_samples, inline_views, make_counts_signed, mark_common_types, mark_decimal_literals,
+    mark_exact_arithmetic, needs_session, parse_table_statement, parse_with, setting_statement_tag, table_refs,
+    unmark_exact_arithmetic,
 };
 use shoal_tables::spelling::SpelledColumn;
 use shoal_tables::table::{PathReference, ReadOptions};
@@ -32,7 +33,7 @@ use shoal_types::{Error, JobTerms, PlannerVersion, QuerySource, Result};
 
 use super::exact_arithmetic::{Quotients, with_bare_numerics, with_plain_types};
 use super::text_casts::read_cast_texts;
-use super::{FrontEnd, IcebergOptions, ParsedQuery, PlanWarnings, TableRequest};
+use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
 use crate::catalog::CatalogFacts;
 use crate::catalog::is_built_in;
 use crate::live::LiveRows;
@@ -264,31 +265,42 @@ impl SqlQuery {
         if exact.is_some() {
             unmark_exact_arithmetic(&mut statement);
         }
-        for statement in
-            exact.iter_mut().chain([&mut statement]).filter(|_| self.planner_version >= PlannerVersion::DecimalLiterals)
-        {
-            mark_decimal_literals(statement, is_aggregate).map_err(external)?;
+        let mut merges_rows = false;
+        for statement in exact.iter_mut().chain([&mut statement]) {
+            if self.planner_version >= PlannerVersion::CommonTypes {
+                merges_rows = mark_common_types(statement, self.is_postgres).map_err(external)?;
+            }
+            if self.planner_version >= PlannerVersion::DecimalLiterals {
+                mark_decimal_literals(statement, is_aggregate).map_err(external)?;
+            }
         }
-        let mut plan = self.plan_statement(statement, session).await;
+        let mut plan = self.plan_statement(statement, merges_rows, session).await;
         if let Some(mut exact) = exact.filter(|_| self.planner_version >= PlannerVersion::ExactArithmetic) {
             mark_exact_arithmetic(
                 &mut exact,
                 self.planner_version >= PlannerVersion::FractionalRanks && !self.is_postgres,
             );
-            plan = with_plain_types(self.plan_statement(exact, session).await, plan, self.quotients, session);
+            let exact = self.plan_statement(exact, merges_rows, session).await;
+            plan = with_plain_types(exact, plan, self.quotients, self.planner_version, session);
         }
         if self.quotients == Quotients::Created { with_bare_numerics(plan?, session) } else { plan }
     }
 
-    async fn plan_statement(&self, statement: Statement, session: &SessionState) -> DfResult<LogicalPlan> {
+    async fn plan_statement(
+        &self,
+        statement: Statement,
+        merges_rows: bool,
+        session: &SessionState,
+    ) -> DfResult<LogicalPlan> {
         let marked = self.calls_programs().then(|| with_markers(session, &self.python_functions)).transpose()?;
-        let plan = marked.as_deref().unwrap_or(session).statement_to_plan(statement).await?;
+        let planning = marked.as_deref().unwrap_or(session);
+        let merging = merges_rows.then(|| MergedRowsPlanner::session(planning)).transpose()?;
+        let plan = merging.as_deref().unwrap_or(planning).statement_to_plan(statement).await?;
+        let plan = if merges_rows { MergedRowsPlanner::finish(plan)? } else { plan };
         let plan = volatile::draw_once(if self.has_samples { expand_samples(plan)? } else { plan })?;
         if let Some(references) = session.config().get_extension::<super::OuterReferences>() {
             references.note(&plan)?;
         }
-        let found = conversion_warnings(&plan)?;
-        PlanWarnings::change(session, |warnings| *warnings = found);
         analyze(if self.is_summarized { summarize(plan, session)? } else { plan })
     }
 }
@@ -331,7 +343,7 @@ impl ParsedQuery for SqlQuery {
     }
 
     fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {
-        let plan = read_cast_texts(plan)?;
+        let plan = read_cast_texts(plan, self.planner_version)?;
         let plan = if self.has_samples { hash_sampled_rows(plan)? } else { plan };
         let plan = self.in_zone(plan, session)?;
         if self.calls_programs() { extract_python_calls(plan) } else { Ok(plan) }

@@ -4,6 +4,8 @@
 //! |---|---|---|
 //! | `'2026-01-05T23:30:00-05:00'::DATE` | the day that is written | the day in UTC |
 //! | `'["a", "b"]'::VARCHAR[]` | two items | one item, the whole text |
+//! | `'90'::INTERVAL` | 90 seconds | 90 months |
+//! | `'90'::TIME` | an error | 90 nanoseconds after midnight |
 
 use std::sync::Arc;
 
@@ -19,11 +21,11 @@ use datafusion::logical_expr::{
 use shoal_arrow::error::{external, invalid_text_code};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_formats::spelling::date::without_offset;
-use shoal_optimizer::rewrite_expressions;
-use shoal_sql::postgres::array_elements;
+use shoal_optimizer::{cast_time_texts, rewrite_expressions};
+use shoal_sql::postgres::{PgType, array_elements, respelled_time};
 use shoal_tables::intake::{can_take, parse_json_texts};
 use shoal_tables::json::documents::is_document;
-use shoal_types::Error;
+use shoal_types::{Error, ErrorCode, PlannerVersion};
 
 /// An error shows this many characters of a text.
 const SHOWN_CHARS_MAX: usize = 80;
@@ -34,8 +36,49 @@ const WITHOUT_OFFSET: &str = "__without_offset";
 const PARSE_LIST: &str = "__parse_list";
 const TRY_PARSE_LIST: &str = "__try_parse_list";
 
-pub(super) fn read_cast_texts(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    rewrite_expressions(plan, rewrite)
+const INTERVAL_TEXT: &str = "__interval_text";
+const TIME_TEXT: &str = "__time_text";
+const TRY_TIME_TEXT: &str = "__try_time_text";
+
+/// Rewrites the casts of texts, including those that DataFusion would add for a text beside a time.
+pub(crate) fn read_cast_texts(plan: LogicalPlan, version: PlannerVersion) -> DfResult<LogicalPlan> {
+    if version < PlannerVersion::CommonTypes {
+        return rewrite_expressions(plan, rewrite);
+    }
+    rewrite_expressions(cast_time_texts(plan)?, |expr, inputs| {
+        rewrite(expr, inputs)?.transform_data(|expr| Ok(rewrite_clock_cast(expr, inputs)))
+    })
+}
+
+/// Gives each number in the texts of intervals its unit.
+pub(crate) fn respell_intervals(texts: &StringViewArray) -> StringViewArray {
+    let respell = |text: &str| respelled_time(text, PgType::INTERVAL).unwrap_or_else(|| text.to_owned());
+    texts.iter().map(|text| text.map(respell)).collect()
+}
+
+/// Whether Arrow would read a text as a count of ticks since midnight.
+pub(crate) fn is_tick_count(text: &str) -> bool {
+    text.trim().parse::<i64>().is_ok()
+}
+
+/// Rewrites a cast of a text to an interval or a time of day.
+fn rewrite_clock_cast(mut expr: Expr, inputs: &DFSchema) -> Transformed<Expr> {
+    let time_text = if matches!(expr, Expr::Cast(_)) { TIME_TEXT } else { TRY_TIME_TEXT };
+    let (Expr::Cast(Cast { expr: text, field }) | Expr::TryCast(TryCast { expr: text, field })) = &mut expr else {
+        return Transformed::no(expr);
+    };
+    let literal = text.as_literal().and_then(|it| it.try_as_str()?);
+    let is_read = |text: &str| respelled_time(text, PgType::INTERVAL).is_none_or(|respelled| respelled == text);
+    let name = match field.data_type() {
+        DataType::Interval(_) if !literal.is_some_and(is_read) => INTERVAL_TEXT,
+        DataType::Time32(_) | DataType::Time64(_) if literal.is_none_or(is_tick_count) => time_text,
+        _ => return Transformed::no(expr),
+    };
+    if !text.get_type(inputs).is_ok_and(|of| of.is_string()) {
+        return Transformed::no(expr);
+    }
+    **text = function(name).call(vec![std::mem::take(text)]);
+    Transformed::yes(expr)
 }
 
 fn rewrite(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
@@ -56,8 +99,8 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
     Ok(Transformed::yes(expr))
 }
 
-pub(crate) fn text_cast_functions() -> [Arc<ScalarUDF>; 3] {
-    [WITHOUT_OFFSET, PARSE_LIST, TRY_PARSE_LIST].map(function)
+pub(crate) fn text_cast_functions() -> [Arc<ScalarUDF>; 6] {
+    [WITHOUT_OFFSET, PARSE_LIST, TRY_PARSE_LIST, INTERVAL_TEXT, TIME_TEXT, TRY_TIME_TEXT].map(function)
 }
 
 fn function(name: &'static str) -> Arc<ScalarUDF> {
@@ -90,6 +133,17 @@ impl ScalarUDFImpl for TextCast {
             (WITHOUT_OFFSET, true) => Arc::new(texts.clone()),
             (WITHOUT_OFFSET, false) => {
                 Arc::new(texts.iter().map(|it| it.map(without_offset)).collect::<StringViewArray>())
+            }
+            (INTERVAL_TEXT, _) => Arc::new(respell_intervals(texts)),
+            (TIME_TEXT, _) => match texts.iter().flatten().find(|text| is_tick_count(text)) {
+                Some(number) => {
+                    let error = Error::invalid(format!("'{number}' is no TIME"), "write it as '08:30:00'");
+                    return Err(external(error.with_code(ErrorCode::InvalidTime)));
+                }
+                None => Arc::new(texts.clone()),
+            },
+            (TRY_TIME_TEXT, _) => {
+                Arc::new(texts.iter().map(|it| it.filter(|text| !is_tick_count(text))).collect::<StringViewArray>())
             }
             (PARSE_LIST, _) => parse_lists(texts, to)?,
             _ => parse_lists(texts, to).or_else(|_| {

@@ -22,6 +22,7 @@ use shoal_sql::RowAction;
 use shoal_tables::intake::{can_take, parse_json_texts};
 use shoal_types::{Error, ErrorCode, Result};
 
+use crate::front_end::{is_tick_count, respell_intervals};
 use crate::postgres::with_days;
 
 /// An error shows this many characters of a value.
@@ -103,6 +104,13 @@ fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
         (_, DataType::Date32) if from.is_string() => {
             let texts = cast(values, &DataType::Utf8View)?;
             strictly(&texts.as_string_view().iter().map(|it| it.map(without_offset)).collect::<StringArray>(), to)
+        }
+        (_, DataType::Interval(_)) if from.is_string() => {
+            strictly(&respell_intervals(cast(values, &DataType::Utf8View)?.as_string_view()), to)
+        }
+        (_, DataType::Time32(_) | DataType::Time64(_)) if from.is_string() => {
+            let has_numbers = cast(values, &DataType::Utf8View)?.as_string_view().iter().flatten().any(is_tick_count);
+            if has_numbers { Err(unrelated()) } else { strictly(values, to) }
         }
         _ if from.is_decimal() && to.is_integer() => strictly(&strictly(values, &DataType::Decimal128(38, 0))?, to),
         (DataType::Float64, DataType::Float32) => {

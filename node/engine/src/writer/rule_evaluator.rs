@@ -18,9 +18,11 @@ use shoal_arrow::error::external;
 use shoal_optimizer::{CompareFloats, analyze, check_arithmetic, compute_in_zone, depends_on_zone, volatile};
 use shoal_sql::{
     ColumnsByTable, RowAction, RuleExpression, RuleUse, SessionSettings, TARGET_TABLE, bind_names, desugar,
-    mark_decimal_literals,
+    mark_common_types, mark_decimal_literals,
 };
+use shoal_types::PlannerVersion;
 
+use crate::front_end::read_cast_texts;
 use crate::planner::{register, settle_types};
 use crate::session::planning_state;
 
@@ -60,8 +62,10 @@ impl RuleCompiler {
         settings.apply_zone(&mut query).map_err(external)?;
         desugar(&mut query).map_err(external)?;
         bind_names(&mut query, &self.columns, &|_| false).map_err(external)?;
+        // Rules need no planner version: they are stored in Spark's SQL, which has these common types too.
+        mark_common_types(&mut query, false).map_err(external)?;
         mark_decimal_literals(&mut query, &|_| false).map_err(external)?;
-        let plan = analyze(self.state.statement_to_plan(query).await?)?;
+        let plan = read_cast_texts(analyze(self.state.statement_to_plan(query).await?)?, PlannerVersion::CURRENT)?;
         let mut plan = settle_types(&self.state, plan).map_err(external)?;
         if let (Some(zone), LogicalPlan::Projection(only)) = (zone, &mut plan) {
             if let RuleUse::Default(column) = used

@@ -56,11 +56,14 @@ pub enum PlannerVersion {
     /// Ranks divide into fractions, and equal dates are one key.
     #[serde(rename = "0.6.0")]
     FractionalRanks,
+    /// A string literal takes the type beside it, a float beside a DECIMAL gives a DOUBLE, and no quotient is cut.
+    #[serde(rename = "0.7.0")]
+    CommonTypes,
 }
 
 impl PlannerVersion {
     /// The rules of queries and of new views.
-    pub const CURRENT: Self = Self::FractionalRanks;
+    pub const CURRENT: Self = Self::CommonTypes;
 }
 
 /// The three kinds of live names.

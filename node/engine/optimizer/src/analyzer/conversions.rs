@@ -9,29 +9,26 @@
 //! ```
 //!
 //! Values meet where they are *compared*, and where they are *merged* into one column, as by `CASE` and `UNION`.
+//! A merge has got its common type while it was planned, except in a materialized view of release 0.6.0 or earlier.
 
 mod table;
-mod warnings;
-
-use std::sync::Arc;
 
 use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DECIMAL256_MAX_PRECISION, DataType};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue, plan_err};
 use datafusion::logical_expr::binary::binary_numeric_coercion;
-use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan, Projection, Union, cast, lit};
+use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan, cast, lit};
 use shoal_arrow::error::external;
 use shoal_arrow::type_names::sql_type_name;
 use shoal_arrow::walk::WalkPlan;
 use shoal_functions::{
-    DOUBLE_DIGITS, STORED_QUOTIENT_SCALE, exact_digits, float_as_decimal, is_quotient, is_wide_decimal, nearest_double,
-    refuse_span_without_unit,
+    STORED_QUOTIENT_SCALE, decimal_of, exact_digits, float_as_decimal, is_quotient, is_wide_decimal, nearest_double,
+    short_decimal,
 };
 use shoal_types::{Error, ErrorCode};
 
 use self::table::{Conversion, Family, conversion, item_type, refusal};
-pub use self::warnings::conversion_warnings;
-use super::operands::{Operand, compared, join_keys, merged, rewrite_in_subquery};
+use super::operands::{Operand, compared, join_keys, merged, rewrite_in_subquery, rewrite_union};
 use super::rewrite_expressions::rewrite_node;
 
 /// With so many places, a cast of a float would show its binary noise.
@@ -48,7 +45,7 @@ pub fn convert_types(plan: LogicalPlan) -> DfResult<LogicalPlan> {
             is_changed |= compare(&mut pair)?;
         }
         if let LogicalPlan::Union(union) = &mut node {
-            is_changed |= unite(union)?;
+            is_changed |= rewrite_union(union, |operands| merge(operands, "a UNION"))?;
         }
         let node = rewrite_node(node, rewrite)?;
         Ok(Transformed::new_transformed(node.data, node.transformed || is_changed))
@@ -119,9 +116,6 @@ fn conversions(operands: &[Operand], place: &str) -> DfResult<Vec<Conversion>> {
         if types.iter().any(|of| is_quotient(of)) {
             check_has_digits(operand)?;
         }
-        if found.contains(&Conversion::TextIsRead(Family::Span)) {
-            refuse_span_without_unit(operand.expr)?;
-        }
         // Arrow would read a number as microseconds.
         if let Some(text) = operand.text().filter(|text| !text.contains(':'))
             && found.contains(&Conversion::TextIsRead(Family::Time))
@@ -167,10 +161,7 @@ fn compare(operands: &mut [Operand]) -> DfResult<bool> {
 
 /// Compares as doubles. Where that is the same, a constant becomes a decimal instead, so that a scan can skip by it.
 fn compare_by_digits(operands: &mut [Operand]) {
-    let constant = |operand: &Operand| match operand.expr.as_literal()? {
-        ScalarValue::Float64(Some(float)) => decimal_of(&float.to_string()).filter(is_narrow),
-        _ => None,
-    };
+    let constant = |operand: &Operand| operand.expr.as_literal().and_then(short_decimal);
     let stays_exact =
         |it: &Operand| if it.of.is_floating() { constant(it).is_some() } else { !is_wide_decimal(&it.of) };
     let is_exact = operands.iter().all(stays_exact);
@@ -183,10 +174,6 @@ fn compare_by_digits(operands: &mut [Operand]) {
             None => {}
         }
     }
-}
-
-fn is_narrow(decimal: &ScalarValue) -> bool {
-    matches!(decimal, ScalarValue::Decimal128(_, digits, _) if *digits <= DOUBLE_DIGITS)
 }
 
 fn as_double(decimal: &mut Operand) {
@@ -213,15 +200,7 @@ fn read_as_decimals(operands: &mut [Operand]) {
     }
 }
 
-/// Reads digits with an optional sign and point.
-fn decimal_of(text: &str) -> Option<ScalarValue> {
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let digits = whole.trim_start_matches(['-', '+', '0']).len() + fraction.len();
-    let digits = u8::try_from(digits.max(1)).ok().filter(|digits| *digits <= DECIMAL128_MAX_PRECISION)?;
-    let unscaled = format!("{whole}{fraction}").parse().ok().filter(|_| !fraction.starts_with(['-', '+']))?;
-    Some(ScalarValue::Decimal128(Some(unscaled), digits, i8::try_from(fraction.len()).ok()?))
-}
-
+/// Refuses types that do not meet. Where floats still share a column with decimals, they convert by their digits.
 fn merge(operands: &mut [Operand], place: &str) -> DfResult<bool> {
     if !conversions(operands, place)?.contains(&Conversion::ByDigits) {
         return Ok(false);
@@ -239,35 +218,6 @@ fn merge(operands: &mut [Operand], place: &str) -> DfResult<bool> {
         *float.expr = float_as_decimal(std::mem::take(float.expr), &common)?;
     }
     Ok(true)
-}
-
-/// Merges each column of a union.
-fn unite(union: &mut Union) -> DfResult<bool> {
-    let type_at = |input: &LogicalPlan, at: usize| input.schema().fields().get(at).map(|it| it.data_type().clone());
-    let differs = |at: &usize| union.inputs.windows(2).any(|pair| type_at(&pair[0], *at) != type_at(&pair[1], *at));
-    let mixed: Vec<usize> = (0..union.schema.fields().len()).filter(differs).collect();
-    if mixed.is_empty() {
-        return Ok(false);
-    }
-    let inputs = union.inputs.clone();
-    let mut columns: Vec<Vec<Expr>> = inputs.iter().map(|it| it.schema().iter().map(Expr::from).collect()).collect();
-    let mut is_changed = false;
-    for at in mixed {
-        let each = columns.iter_mut().zip(&inputs);
-        let operands = each.filter_map(|(columns, input)| Some(Operand::new(columns.get_mut(at)?, input.schema())));
-        is_changed |= merge(&mut operands.collect::<Vec<_>>(), "a UNION")?;
-    }
-    for (input, columns) in union.inputs.iter_mut().zip(columns) {
-        if columns.iter().any(|column| !matches!(column, Expr::Column(_))) {
-            let names = input.schema().iter();
-            let named = columns
-                .into_iter()
-                .zip(names)
-                .map(|(it, (table, field))| it.alias_qualified(table.cloned(), field.name()));
-            *input = Arc::new(LogicalPlan::Projection(Projection::try_new(named.collect(), Arc::clone(input))?));
-        }
-    }
-    Ok(is_changed)
 }
 
 /// Gives a wide decimal beside a DOUBLE its nearest one.
@@ -314,9 +264,6 @@ fn check_default(value: &Operand, default: &Operand) -> DfResult<()> {
     }
     let conversion =
         conversion(&value.of, &default.of).ok_or_else(|| external(refusal(&value.of, &default.of, place)))?;
-    if conversion == Conversion::TextIsRead(Family::Span) {
-        refuse_span_without_unit(default.expr)?;
-    }
     let is_rounded = |given: &ScalarValue| {
         let kept = given.cast_to(&value.of).and_then(|stored| stored.cast_to(&default.of));
         kept.is_ok_and(|kept| kept != *given)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::logical_expr::expr::Sort;
-use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, Projection};
+use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, Projection, Union};
 use shoal_functions::compared_operands;
 
 /// An expression that a rule may replace, with its type.
@@ -111,6 +111,35 @@ pub(super) fn rewrite_in_subquery(
     let is_changed = rewrite(&mut [Operand::new(value, inputs), Operand::new(&mut column, rows.schema())])?;
     if column != plain {
         *subquery = Arc::new(LogicalPlan::Projection(Projection::try_new(vec![column.alias(name)], rows)?));
+    }
+    Ok(is_changed)
+}
+
+/// Applies `rewrite` to each column of a union whose inputs differ in its type. Returns whether it changed any.
+pub(super) fn rewrite_union(union: &mut Union, rewrite: fn(&mut [Operand]) -> DfResult<bool>) -> DfResult<bool> {
+    let type_at = |input: &LogicalPlan, at: usize| input.schema().fields().get(at).map(|it| it.data_type().clone());
+    let differs = |at: &usize| union.inputs.windows(2).any(|pair| type_at(&pair[0], *at) != type_at(&pair[1], *at));
+    let mixed: Vec<usize> = (0..union.schema.fields().len()).filter(differs).collect();
+    if mixed.is_empty() {
+        return Ok(false);
+    }
+    let inputs = union.inputs.clone();
+    let mut columns: Vec<Vec<Expr>> = inputs.iter().map(|it| it.schema().iter().map(Expr::from).collect()).collect();
+    let mut is_changed = false;
+    for at in mixed {
+        let each = columns.iter_mut().zip(&inputs);
+        let operands = each.filter_map(|(columns, input)| Some(Operand::new(columns.get_mut(at)?, input.schema())));
+        is_changed |= rewrite(&mut operands.collect::<Vec<_>>())?;
+    }
+    for (input, columns) in union.inputs.iter_mut().zip(columns) {
+        if columns.iter().any(|column| !matches!(column, Expr::Column(_))) {
+            let names = input.schema().iter();
+            let named = columns
+                .into_iter()
+                .zip(names)
+                .map(|(it, (table, field))| it.alias_qualified(table.cloned(), field.name()));
+            *input = Arc::new(LogicalPlan::Projection(Projection::try_new(named.collect(), Arc::clone(input))?));
+        }
     }
     Ok(is_changed)
 }

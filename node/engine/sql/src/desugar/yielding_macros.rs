@@ -59,6 +59,7 @@ pub(crate) const YIELDING_RULES: &[(&str, &str)] = &[
     ("greatest_common_divisor(a, b)", "gcd(a, b)"),
     ("least_common_multiple(a, b)", "lcm(a, b)"),
     // Lists and maps.
+    ("error(message)", "__error_or_fail(message)"),
     ("apply(l, f)", "array_transform(l, f)"),
     ("filter(l, f)", "array_filter(l, f)"),
     ("array_unique(l)", "length(array_distinct(array_compact(l)))"),

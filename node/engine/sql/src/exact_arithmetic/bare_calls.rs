@@ -1,4 +1,5 @@
-//! Finds the operands that are the result of certain functions, directly or under a column's name.
+//! Finds the operands that are the result of certain functions, directly, under a column's name, or as chosen by
+//! `nullif`, `CASE` and their like.
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
@@ -6,9 +7,11 @@ use std::ops::ControlFlow;
 use datafusion::sql::sqlparser::ast::{
     Expr, Ident, Query, Select, SelectItem, SetExpr, Statement, TableAlias, TableFactor, VisitorMut,
 };
+use shoal_arrow::function_names::{CHOOSING_FUNCTIONS, COMMON_TYPE};
 use shoal_types::Error;
 
 use crate::binder::normalize_name;
+use crate::common_types::marked_operand;
 use crate::tree;
 use crate::walk::{any_expression, walk};
 
@@ -31,6 +34,18 @@ impl BareCalls {
             Expr::Function(call) => self.functions.contains(&tree::function_name(call).as_str()),
             Expr::Identifier(name) => self.names.contains(&key(name)),
             Expr::CompoundIdentifier(parts) => parts.last().is_some_and(|name| self.names.contains(&key(name))),
+            other => marked_operand(other, &[COMMON_TYPE]).is_some_and(|choice| self.is_chosen_by(choice)),
+        }
+    }
+
+    fn is_chosen_by(&self, choice: &Expr) -> bool {
+        match choice {
+            Expr::Function(call) if CHOOSING_FUNCTIONS.contains(&tree::function_name(call).as_str()) => {
+                tree::arguments(call).into_iter().any(|value| self.has(value))
+            }
+            Expr::Case { conditions, else_result, .. } => {
+                conditions.iter().map(|arm| &arm.result).chain(else_result.as_deref()).any(|value| self.has(value))
+            }
             _ => false,
         }
     }

@@ -12,7 +12,7 @@ use shoal_types::{Error, Result};
 use super::RowAction;
 use super::tree::{alias, alone, call, cast, column, derived_table, named, quoted, select, text};
 use crate::desugar::{as_decimal, number_literal};
-use crate::tree::take;
+use crate::tree::{self, take};
 use crate::walk::{rewrite_expressions, walk};
 
 /// The column of a table into which a column of a query goes.
@@ -67,7 +67,15 @@ pub(super) fn prepare_values(mut values: Vec<&mut Expr>) {
     let is_integer = |value: &Expr| number_literal(value).is_some_and(|number| number.parse::<i64>().is_ok());
     // Without a literal they may be lists or structs, which no text holds.
     let has_literal = values.iter().any(|value| is_text(value) || number_literal(value).is_some());
-    if !has_literal || values.iter().all(|value| is_integer(value)) {
+    let is_decimal = |value: &&mut Expr| {
+        matches!(
+            tree::without_parentheses(value),
+            Expr::Cast { data_type: DataType::Decimal(_) | DataType::Numeric(_), .. }
+        )
+    };
+    // Beside a float, a DECIMAL would become a DOUBLE.
+    let may_lose_digits = values.iter().any(is_decimal) && !values.iter().all(is_decimal);
+    if !(has_literal || may_lose_digits) || values.iter().all(|value| is_integer(value)) {
         return;
     }
     for value in values.into_iter().filter(|value| !is_text(value)) {

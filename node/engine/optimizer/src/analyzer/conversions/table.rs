@@ -28,10 +28,10 @@ pub(super) enum Family {
 pub(super) enum Conversion {
     /// The wider type holds both.
     Widened,
-    /// Both are compared as doubles. In one column the float becomes a decimal by its shortest digits.
+    /// Both are compared as doubles.
     ByDigits,
-    /// The text is read as a value of this family, and is an error if it is none. In one column with numbers it may
-    /// instead make text of them.
+    /// The text is read as a value of this family, and is an error if it is none. In one column with numbers, a word
+    /// or a column of text may instead make text of them.
     TextIsRead(Family),
 }
 
