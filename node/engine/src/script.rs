@@ -28,6 +28,7 @@ pub(crate) async fn plan_script(
     planning: &Arc<dyn Planning>,
 ) -> Result<JobPlan> {
     let script = &ScriptJob::decode(source)?;
+    script.check_tables_are_read()?;
     let mut run = ScriptRun { planner, planning, script, session: script.session.clone() };
     let count = script.statements().len();
     for (index, statement) in (0..).zip(script.statements()) {

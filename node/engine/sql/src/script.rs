@@ -8,6 +8,7 @@ pub(crate) mod read_only;
 pub(crate) mod renamed_view;
 mod table_write;
 mod temporary_name;
+mod unread_tables;
 
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, Tokenizer};

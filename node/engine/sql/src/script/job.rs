@@ -57,6 +57,16 @@ impl ScriptJob {
         Ok(Self { text: sql, session, parts })
     }
 
+    /// See [`ScriptStatement::check_tables_are_read`]. A script gives no session back, so its tables end with it.
+    pub fn check_tables_are_read(&self) -> Result<()> {
+        if !self.session.settings.search_path.is_empty() {
+            return Ok(());
+        }
+        let unpadded =
+            |(sql, place): &(String, Location)| ScriptStatement { sql: sql.clone(), line: place.line as usize };
+        ScriptStatement::check_tables_are_read(&self.parts.iter().map(unpadded).collect::<Vec<_>>())
+    }
+
     pub fn statements(&self) -> impl ExactSizeIterator<Item = ScriptStatement> + DoubleEndedIterator {
         self.parts.iter().map(|(text, place)| statement(text, *place))
     }
