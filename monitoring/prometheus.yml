@@ -6,3 +6,5 @@ scrape_configs:
   - job_name: shoal
     static_configs:
       - targets: ["127.0.0.1:7480"]
+    # Under another account than the peer's, Prometheus needs a key: shoal key new prometheus --read-only
+    # authorization: {credentials_file: /etc/prometheus/shoal.key}

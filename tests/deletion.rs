@@ -317,5 +317,5 @@ fn a_write_that_is_meant_for_the_mesh_does_not_go_to_a_folder() {
     }
     assert_eq!(fs::read_dir(&work).unwrap().count(), 0);
     said(&["sql"], shoal(&["sql", "--local", create]));
-    said(&["sql"], shoal(&["sql", "FROM s.t"]));
+    said(&["sql"], shoal(&["sql", "--local", "FROM s.t"]));
 }

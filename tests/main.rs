@@ -46,6 +46,7 @@ mod keys;
 mod layering;
 mod library_mesh;
 mod live;
+mod local_access;
 mod log;
 mod machines;
 mod membership;

@@ -167,7 +167,7 @@ fn the_doctor_looks_at_the_machine_and_asks_the_others() {
     });
     let findings = findings.as_array().unwrap();
     let about = |what: &str| findings.iter().filter(|finding| finding["about"] == what).count();
-    assert!(about("disk") == 3 && about("files") == 1 && about("mesh") >= 1, "{findings:?}");
+    assert!(about("disk") == 3 && about("files") == 1 && about("tzdata") == 1 && about("mesh") >= 1, "{findings:?}");
     for other in ["peer-2", "peer-3"] {
         let says = |finding: &&Value| finding["what"].as_str().unwrap().starts_with(&format!("{other} answers in"));
         assert!(findings.iter().any(|finding| says(&finding)), "{findings:?}");

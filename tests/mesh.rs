@@ -247,7 +247,7 @@ pub(crate) fn run(gateway: &str, args: &[&str], input: Option<&[u8]>) -> Output 
 /// Runs the binary with no peer anywhere.
 pub(crate) fn alone(dir: &Path, args: &[&str], input: Option<&[u8]>) -> Output {
     let mut command = isolated(SHOAL);
-    command.args(args).current_dir(dir).env("SHOAL_PEER", "").env("SHOAL_DIR", dir.join("no peer here"));
+    command.args(args).current_dir(dir).env("SHOAL_PEER", "").env("XDG_DATA_HOME", dir.join("no peer here"));
     feed(command, input)
 }
 

@@ -290,18 +290,23 @@ fn a_path_with_the_meshs_scheme_is_no_local_file_beside_a_mesh() {
     fs::create_dir(mesh.path("b")).unwrap();
     mesh.file("b/a.csv", b"n\n7\n");
     let (here, peer_dir) = (mesh.path(""), mesh.peers[0].dir.clone());
-    let refused = |code: i32, args: &[&str]| {
+    let fails = |code: i32, args: &[&str]| {
         let mut command = isolated(SHOAL);
         command.args(args).current_dir(&here).env("SHOAL_DIR", &peer_dir);
-        let said = crate::mesh::complained(code, args, feed(command, Some(b"n\n1\n")));
+        crate::mesh::complained(code, args, feed(command, Some(b"n\n1\n")))
+    };
+    let refused = |code: i32, args: &[&str]| {
+        let said = fails(code, args);
         assert!(said.contains("'shoal://b/") && said.contains("is in the mesh"), "{said}");
     };
     refused(1, &["sql", "--local", "FROM 'shoal://b/a.csv'"]);
-    refused(1, &["sql", "FROM stdin, read_csv('shoal://b/*.csv')"]);
+    refused(1, &["sql", "--local", "FROM stdin, read_csv('shoal://b/*.csv')"]);
+    assert!(fails(1, &["sql", "FROM stdin, read_csv('shoal://b/*.csv')"]).contains("from the mesh"));
     refused(1, &["run", "--local", "-i", "b/a.csv", "-o", "shoal://b/", "--overwrite", "cat"]);
     mesh.peers[0].terminate();
-    refused(3, &["sql", "FROM 'shoal://b/a.csv'"]);
-    refused(3, &["run", "-i", "shoal://b/a.csv", "cat"]);
+    refused(1, &["sql", "--local", "FROM 'shoal://b/a.csv'"]);
+    assert!(fails(3, &["sql", "FROM 'shoal://b/a.csv'"]).contains("is down"));
+    assert!(fails(3, &["run", "-i", "shoal://b/a.csv", "cat"]).contains("is down"));
 }
 
 #[test]
@@ -373,7 +378,7 @@ fn check_warehouse(peer: Option<&Peer>) {
     let path = format!("{}:{}", Path::new(SHOAL).parent().unwrap().display(), std::env::var("PATH").unwrap());
     let mut script = isolated("sh");
     script.arg("run.sh").current_dir(dir.path()).env("PATH", path);
-    script.env("SHOAL_PEER", "").env("SHOAL_DIR", dir.path().join("no peer here"));
+    script.env("SHOAL_PEER", "").env("XDG_DATA_HOME", dir.path().join("no peer here"));
     if let Some(peer) = peer {
         peer.ok(&["put", dir.path().join("raw").to_str().unwrap(), "raw/"]);
         script.env("SHOAL_PEER", &peer.gateway);

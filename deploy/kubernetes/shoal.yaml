@@ -78,7 +78,7 @@ spec:
                 set -- --join "$SERVICE:7400" "$@"
               fi
               exec shoal up --no-mdns --name "$POD" --zone "$NODE" --listen 0.0.0.0:7400 \
-                --advertise "$POD.$SERVICE:7400" --secret-file /etc/shoal/secret --local-access owner "$@"
+                --advertise "$POD.$SERVICE:7400" --secret-file /etc/shoal/secret "$@"
             - sh
           # Further options of 'shoal up', for example: [--https, "0.0.0.0:7443", --allow-remote, "s3://lake"]
           args: []

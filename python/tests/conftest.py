@@ -55,9 +55,9 @@ class LocalMesh:
 @pytest.fixture(autouse=True)
 def _alone(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """No test finds a peer that somebody else runs on this machine."""
-    monkeypatch.setenv("SHOAL_DIR", str(tmp_path_factory.mktemp("no-peer")))
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path_factory.mktemp("no-peer")))
     monkeypatch.setenv("SHOAL_LOGIN_FILE", str(tmp_path_factory.mktemp("no-login") / "login.json"))
-    for variable in ("SHOAL_PEER", "SHOAL_KEY", "SHOAL_CA_FILE"):
+    for variable in ("SHOAL_DIR", "SHOAL_PEER", "SHOAL_KEY", "SHOAL_CA_FILE"):
         monkeypatch.delenv(variable, raising=False)
 
 

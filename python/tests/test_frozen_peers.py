@@ -209,11 +209,10 @@ def test_every_kind_of_request_goes_on_and_writes_once(
     assert not other.ls("b/old.csv")
 
 
-def test_streams_say_that_they_need_a_mesh_while_the_peer_is_down(folder: Path) -> None:
+def test_streams_say_that_they_need_a_mesh(folder: Path) -> None:
     with pytest.raises(shoal.Error, match="need a mesh"):
         shoal.connect().streams()
-    (Path(os.environ["SHOAL_DIR"]) / "identity").touch()
-    with pytest.raises(shoal.Error, match="was down"):
+    with pytest.raises(shoal.Error, match="need a mesh"):
         shoal.connect().append("b/s", {"n": 1})
-    with pytest.raises(shoal.Error, match="was down"):
+    with pytest.raises(shoal.Error, match="need a mesh"):
         shoal.connect().tail("b/s")

@@ -87,8 +87,8 @@ def test_a_peer_that_is_down_does_not_hand_its_writes_to_the_login(
         assert attempt(*args, stdin="n\n1\n", **here).returncode == 3, args
     for name, value in {**here, "SHOAL_LOGIN_FILE": str(tmp_path / ".config/shoal/login.json")}.items():
         monkeypatch.setenv(name, value)
-    with pytest.raises(shoal.Error, match="was down"):
-        shoal.connect().sql("CREATE TABLE b.stray (n INT)")
+    with pytest.raises(shoal.Error, match="is down"):
+        shoal.connect()
 
 
 def test_python_connects_with_a_key_and_a_pin(three: list[Peer], key: str, pin: str, tmp_path: Path) -> None:

@@ -80,10 +80,10 @@ def test_any_arrow_library_reads_an_answer_over_http(local_mesh: LocalMesh) -> N
     assert json.load(refused.value)["error"]["kind"] == "invalid"
 
 
-def test_the_peer_of_this_machine_is_found_and_missed_once_it_is_gone(
-    folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_the_peer_of_this_machine_is_found_and_missed_once_it_is_gone(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SHOAL_DIR", str(folder / "data"))
+    with pytest.raises(shoal.Error, match="no peer has run"):
+        shoal.connect()
     own_ports = ["--listen", "127.0.0.1:0", "--gateway", "127.0.0.1:0", "--no-mdns"]
     subprocess.run([command(), "up", "-d", *own_ports], check=True, stdout=subprocess.DEVNULL)
     try:
@@ -92,15 +92,11 @@ def test_the_peer_of_this_machine_is_found_and_missed_once_it_is_gone(
         assert found.sql("SELECT 7").rows() == [(7,)]
     finally:
         subprocess.run([command(), "down"], check=True)
-    assert isinstance(shoal.connect(), shoal.Folder)
-    assert "no peer runs here" in capsys.readouterr().err
-    with pytest.raises(shoal.Error, match=r"shoal\.Folder"):
-        shoal.connect().sql("CREATE TABLE s.t AS SELECT 1 AS n")
-    with pytest.raises(shoal.Error, match="nothing was written"):
-        shoal.connect().put(__file__, "s/")
-    assert not (folder / "s").exists()
+    with pytest.raises(shoal.Error, match=r"(?s)is down.*shoal\.Folder") as refused:
+        shoal.connect()
+    assert refused.value.kind == "unreachable"
     shoal.Folder().sql("CREATE TABLE s.t AS SELECT 1 AS n")
-    assert shoal.connect().sql("FROM s.t").rows() == [(1,)]
+    assert shoal.sql("FROM s.t").rows() == [(1,)]
 
 
 def test_a_peer_that_is_named_must_be_there() -> None:

@@ -42,7 +42,8 @@ def index(folder: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_FIND_LINKS", str(index))
     monkeypatch.setenv("XDG_CACHE_HOME", str(folder / "cache"))
-    monkeypatch.setenv("SHOAL_DIR", str(folder / "peer"))
+    # The default directory, so that commands use local files until a peer starts there.
+    Path(os.environ["XDG_DATA_HOME"], "shoal").symlink_to(folder / "peer")
     Path("once.txt").write_text("once\n")
     return index
 

@@ -4,32 +4,48 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
-use shoal_listener::{Limits, Tls};
+use shoal_listener::{Limits, LoopbackAccess, Tls};
 use shoal_runtime::Peer;
-use shoal_types::{Error, Result};
 
 use crate::requests::RequestMeters;
 use crate::{LocalAccess, routes};
 
 /// The settings and counters of a peer's HTTP API. Clones share them.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Api {
-    pub(crate) local_access: LocalAccess,
+    pub(crate) loopback: LoopbackAccess,
     pub(crate) tls: Arc<OnceLock<Tls>>,
     pub(crate) requests: Arc<RequestMeters>,
 }
 
+impl Default for Api {
+    fn default() -> Self {
+        Self::new(LocalAccess::default())
+    }
+}
+
 impl Api {
-    /// # Errors
-    /// [`LocalAccess::Owner`] on a system that does not tell who has opened a connection.
-    pub fn new(local_access: LocalAccess) -> Result<Self> {
-        if local_access == LocalAccess::Owner && !shoal_listener::can_identify_accounts() {
-            return Err(Error::invalid(
-                "this system does not tell which account has opened a connection",
-                "--local-access owner needs Linux, with /proc mounted",
-            ));
+    pub fn new(local_access: LocalAccess) -> Self {
+        let loopback = match local_access {
+            LocalAccess::All => LoopbackAccess::All,
+            LocalAccess::Owner => LoopbackAccess::owner(),
+            LocalAccess::Token => LoopbackAccess::new_token(),
+        };
+        Self { loopback, tls: Arc::default(), requests: Arc::default() }
+    }
+
+    /// The rule for clients without a key, which the peer's other listeners share.
+    pub fn loopback_access(&self) -> &LoopbackAccess {
+        &self.loopback
+    }
+
+    /// The setting that is in effect.
+    pub(crate) fn local_access(&self) -> LocalAccess {
+        match self.loopback {
+            LoopbackAccess::All => LocalAccess::All,
+            LoopbackAccess::Owner => LocalAccess::Owner,
+            LoopbackAccess::Token(_) => LocalAccess::Token,
         }
-        Ok(Self { local_access, ..Self::default() })
     }
 
     /// Lets clients fetch the authority that has issued the certificate of `tls`.

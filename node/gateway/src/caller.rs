@@ -8,12 +8,12 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::Response;
-use shoal_listener::Connection;
+use shoal_listener::{Connection, LoopbackAccess, OTHER_ACCOUNTS_HINT};
 use shoal_runtime::Peer;
 use shoal_types::{Error, Result};
 
-use crate::LocalAccess;
 use crate::reply::ErrorReply;
+use crate::token_file::TOKEN_HEADER;
 
 /// How a peer calls itself when it reads a URL for a query.
 const PEER_AGENT: &str = "shoal/";
@@ -38,7 +38,7 @@ impl<S: Sync> FromRequestParts<S> for AsCaller {
 
 /// Refuses a request without a caller, unless it asks for what is public. Every refusal of a key is audited.
 pub(crate) async fn identify(
-    State((peer, local_access)): State<(Peer, LocalAccess)>,
+    State((peer, access)): State<(Peer, LoopbackAccess)>,
     request: Request,
     next: Next,
 ) -> Result<Response, ErrorReply> {
@@ -49,11 +49,15 @@ pub(crate) async fn identify(
     let connection = parts.extensions.get::<Connection>();
     let peer = match bearer(&parts.headers) {
         Some(token) if let Some(id) = token.strip_prefix(ON_BEHALF) => {
-            check_keyless(connection, &parts.headers, local_access).await?;
+            check_keyless(connection, &parts.headers, &access).await?;
             peer.as_caller(peer.access_key(id).await?.0)
         }
-        Some(token) => peer.authenticate(token, connection.map(|connection| connection.client().ip())).await?,
-        None => check_keyless(connection, &parts.headers, local_access).await.map(|()| peer)?,
+        Some(token) => match connection {
+            // The dashboard sends the local token as it does a key.
+            Some(connection) if access.admits(connection, Some(token)).await => peer,
+            _ => peer.authenticate(token, connection.map(|connection| connection.client().ip())).await?,
+        },
+        None => check_keyless(connection, &parts.headers, &access).await.map(|()| peer)?,
     };
     parts.extensions.insert(AsCaller(peer.clone()));
     let (method, uri) = (parts.method.clone(), parts.uri.clone());
@@ -77,7 +81,7 @@ pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
 }
 
 /// Checks that a request without a key may act as the peer's owner.
-async fn check_keyless(connection: Option<&Connection>, headers: &HeaderMap, access: LocalAccess) -> Result<()> {
+async fn check_keyless(connection: Option<&Connection>, headers: &HeaderMap, access: &LoopbackAccess) -> Result<()> {
     // Only the owner reaches the socket of a private gateway.
     let Some(connection) = connection else { return Ok(()) };
     if connection.is_tls() {
@@ -88,12 +92,15 @@ async fn check_keyless(connection: Option<&Connection>, headers: &HeaderMap, acc
         let hint = "name the object instead, or store a key for this URL: shoal credentials add NAME URL token=KEY";
         return Err(Error::unauthenticated("a query reads a gateway's URLs only with a key", hint));
     }
-    let is_owner = |account| account == 0 || account == rustix::process::geteuid().as_raw();
-    match access {
-        LocalAccess::All => Ok(()),
-        LocalAccess::Owner if connection.account().await.is_some_and(is_owner) => Ok(()),
-        LocalAccess::Owner => Err(Error::unauthenticated("this peer wants a key from other accounts", SEND_A_KEY)),
+    let token = access.token().and(headers.get(TOKEN_HEADER)).and_then(|token| token.to_str().ok());
+    if access.admits(connection, token).await {
+        return Ok(());
     }
+    let what = match access.token() {
+        Some(_) => format!("this peer wants a key, or its owner's token for {}", connection.server()),
+        None => "this peer wants a key from other accounts".into(),
+    };
+    Err(Error::unauthenticated(what, format!("{SEND_A_KEY}; {OTHER_ACCOUNTS_HINT}")))
 }
 
 #[cfg(test)]

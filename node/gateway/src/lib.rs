@@ -93,6 +93,7 @@ mod requests;
 mod routes;
 mod server;
 mod table_guard;
+mod token_file;
 pub mod view;
 
 pub use api::Api;
@@ -104,6 +105,12 @@ pub use local_access::LocalAccess;
 pub use private::PrivateGateway;
 pub use record::{RECORD_BYTES_MAX, Record, RecordDecoder};
 pub use server::{Gateway, Serving};
+pub use token_file::{TOKENS_VAR, read_token, tokens_folder};
+
+/// Returns the release of the IANA time zone database in this program, such as `2026a`.
+pub fn time_zone_rules() -> &'static str {
+    chrono_tz::IANA_TZDB_VERSION
+}
 
 /// The header without which nothing that changes anything is done.
 pub const MARK_HEADER: &str = "x-shoal";

@@ -9,10 +9,13 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "lowercase")]
 pub enum LocalAccess {
     /// Every account of the machine.
-    #[default]
     All,
-    /// The account that the peer runs as, and root, which could read its secret anyway.
+    /// The account that the peer runs as, and root, which could read its secret anyway. Where the kernel cannot name
+    /// the account of a connection, it means [`Self::Token`].
+    #[default]
     Owner,
+    /// Clients that can read the token which the gateway stores in its account's data directory.
+    Token,
 }
 
 impl FromStr for LocalAccess {
@@ -22,7 +25,8 @@ impl FromStr for LocalAccess {
         match text {
             "all" => Ok(Self::All),
             "owner" => Ok(Self::Owner),
-            _ => Err("'all' or 'owner' is wanted"),
+            "token" => Ok(Self::Token),
+            _ => Err("'owner', 'token' or 'all' is wanted"),
         }
     }
 }

@@ -6,7 +6,7 @@ use shoal_runtime::Peer;
 use shoal_types::{Error, Result};
 use tokio::net::UnixListener;
 
-use crate::Api;
+use crate::{Api, LocalAccess};
 
 /// Listens on a Unix socket. Only users who may enter its directory reach it, so
 /// it may serve a peer that reads local files. A port is open to every user of
@@ -27,7 +27,8 @@ impl PrivateGateway {
 
     /// Serves `peer` until the future is dropped.
     pub async fn serve(self, peer: Peer) -> Result<()> {
-        let served = axum::serve(self.listener, Api::default().router(peer)).await;
+        // The permissions of the socket's directory keep other accounts out.
+        let served = axum::serve(self.listener, Api::new(LocalAccess::All).router(peer)).await;
         served.map_err(|error| Error::bug(format!("the gateway failed: {error}")))
     }
 }

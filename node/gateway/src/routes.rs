@@ -171,7 +171,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/appends/{*name}", get(appends::tail).post(appends::append))
         .fallback(reply::no_route)
         .method_not_allowed_fallback(reply::no_method)
-        .layer(middleware::from_fn_with_state((peer, api.local_access), caller::identify))
+        .layer(middleware::from_fn_with_state((peer, api.loopback.clone()), caller::identify))
         .layer(middleware::from_fn_with_state(requests.clone(), measure))
         .layer(Extension(requests))
         .layer(Extension(api))

@@ -2,13 +2,16 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
+use axum::Extension;
 use shoal_listener::Listener;
 pub use shoal_listener::Serving;
 use shoal_runtime::Peer;
 use shoal_types::{Error, Result};
 
 use crate::Api;
+use crate::token_file::{TOKENS_VAR, TokenFile};
 
 /// A gateway that listens and does not serve yet: the peer wants to know its
 /// address before it starts. Connections that come early wait.
@@ -44,8 +47,20 @@ impl Gateway {
     }
 
     /// Serves `peer` with the settings of `api`, until stopped.
-    pub fn serve(self, api: &Api, peer: Peer) -> Serving {
-        self.listener.serve(api.router(peer), Api::limits())
+    ///
+    /// # Errors
+    /// The owner is recognized by a token, and its file cannot be written.
+    pub fn serve(self, api: &Api, peer: Peer) -> Result<Serving> {
+        let mut router = api.router(peer);
+        if let Some(token) = api.loopback.token() {
+            let file = TokenFile::create(self.address(), token).map_err(|error| {
+                let hint = format!("name a private folder in {TOKENS_VAR}, for the peer and for its clients");
+                Error::invalid(format!("cannot store the token for this account's clients: {error}"), hint)
+            })?;
+            // The file lasts as long as the router.
+            router = router.layer(Extension(Arc::new(file)));
+        }
+        Ok(self.listener.serve(router, Api::limits()))
     }
 }
 

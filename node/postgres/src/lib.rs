@@ -39,4 +39,4 @@ mod statement;
 mod tests;
 mod wire;
 
-pub use server::{ServerOptions, serve};
+pub use server::serve;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::FutureExt;
-use shoal_listener::{ClientStream, Limits, Listener, Serving};
+use shoal_listener::{ClientStream, Limits, Listener, LoopbackAccess, Serving};
 use shoal_runtime::Peer;
 
 use crate::backends::{BACKENDS_MAX, Backends};
@@ -14,27 +14,21 @@ use crate::wire::Wire;
 /// Connections beside the sessions: for cancel requests, and to tell a client that there is no room.
 const SPARE_CONNECTIONS: usize = 64;
 
-/// How a peer serves the protocol.
-#[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
-pub struct ServerOptions {
-    /// Whether only the peer's account and root may connect on loopback without a key.
-    pub is_owner_only: bool,
-}
-
 /// Serves PostgreSQL's protocol until stopped. `owner` is the handle of the peer's owner.
-pub fn serve(listener: Listener, owner: Peer, options: ServerOptions) -> Serving {
+pub fn serve(listener: Listener, owner: Peer, access: LoopbackAccess) -> Serving {
     let backends = Arc::new(Backends::default());
     let limits = Limits { connections: BACKENDS_MAX + SPARE_CONNECTIONS, ..Limits::default() };
-    listener.serve_streams(limits, move |stream| serve_client(stream, owner.clone(), options, backends.clone()).boxed())
+    listener.serve_streams(limits, move |stream| {
+        serve_client(stream, owner.clone(), access.clone(), backends.clone()).boxed()
+    })
 }
 
-async fn serve_client(stream: ClientStream, owner: Peer, options: ServerOptions, backends: Arc<Backends>) {
+async fn serve_client(stream: ClientStream, owner: Peer, access: LoopbackAccess, backends: Arc<Backends>) {
     let Ok(Some((stream, request))) = startup::negotiate(stream, &backends).await else { return };
     let mut wire = Wire::new(stream);
     let admitted = async {
         let parameters = startup::parameters(&mut wire, &request)?;
-        let peer = startup::admit(&mut wire, &parameters, &owner, options).await?;
+        let peer = startup::admit(&mut wire, &parameters, &owner, &access).await?;
         Ok((backends.register(peer.caller())?, peer, parameters))
     };
     match admitted.await {

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::io;
 
 use bytes::Buf;
-use shoal_listener::ClientStream;
+use shoal_listener::{ClientStream, LoopbackAccess, OTHER_ACCOUNTS_HINT};
 use shoal_runtime::Peer;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::backends::Backends;
 use crate::decode::utf8;
 use crate::error::{PgError, Result, state};
-use crate::server::ServerOptions;
 use crate::wire::{STARTUP_BYTES_MAX, Wire};
 
 /// The numbers that stand in the place of a version.
@@ -86,26 +85,30 @@ pub(crate) async fn admit(
     wire: &mut Wire,
     parameters: &StartupParameters,
     owner: &Peer,
-    options: ServerOptions,
+    access: &LoopbackAccess,
 ) -> Result<Peer> {
     if wire.stream.lacks_tls() {
         return Err(PgError::new(state::INVALID_AUTHORIZATION, "this peer wants TLS").hint("say sslmode=verify-full"));
     }
     let (user, connection) = (parameters.get("user").map_or("", String::as_str), wire.stream.connection().clone());
-    let is_owner = |account| account == 0 || account == rustix::process::geteuid().as_raw();
-    if user == OWNER
-        && !connection.is_tls()
-        && (!options.is_owner_only || connection.account().await.is_some_and(is_owner))
-    {
+    if user == OWNER && access.admits(&connection, None).await {
         return Ok(owner.clone());
     }
     wire.replies.ask_for_password();
     wire.flush().await?;
+    let password = wire.password().await?;
+    if user == OWNER && access.admits(&connection, Some(&password)).await {
+        return Ok(owner.clone());
+    }
+    let hint = match user == OWNER && !connection.is_tls() {
+        true => format!("{KEY_HINT}; {OTHER_ACCOUNTS_HINT}"),
+        false => KEY_HINT.into(),
+    };
     let refusal = |why: String| {
         PgError::new(state::INVALID_PASSWORD, format!("password authentication failed for user \"{user}\": {why}"))
-            .hint(KEY_HINT)
+            .hint(hint)
     };
-    match owner.authenticate(&wire.password().await?, Some(connection.client().ip())).await {
+    match owner.authenticate(&password, Some(connection.client().ip())).await {
         Ok(peer) if peer.caller().key().is_some_and(|key| key.name.to_string() == user) => Ok(peer),
         Ok(_) => Err(refusal("the token belongs to a key of another name".into())),
         Err(shoal_types::Error::Unauthenticated { what, .. }) => Err(refusal(what)),

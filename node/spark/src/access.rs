@@ -2,7 +2,7 @@
 
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
-use shoal_listener::Connection;
+use shoal_listener::{Connection, LoopbackAccess, OTHER_ACCOUNTS_HINT};
 use shoal_runtime::Peer;
 use shoal_types::{Error, Result};
 
@@ -12,33 +12,25 @@ const KEY_HEADER: &str = "x-shoal";
 const KEY_HINT: &str = "put it into the address: sc://HOST:PORT/;use_ssl=true;token=KEY, or on loopback \
                         sc://HOST:PORT/;x-shoal=KEY; the peer's owner makes one with: shoal key new NAME";
 
-/// Who may act as the peer's owner on loopback without a key. Over TLS nobody may.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LoopbackAccess {
-    /// Every account of the machine.
-    All,
-    /// The account that the peer runs as, and root.
-    Owner,
-}
-
 /// Returns a handle with the rights of a call's sender.
 pub(crate) async fn admit(
     owner: &Peer,
-    loopback: LoopbackAccess,
+    loopback: &LoopbackAccess,
     connection: &Connection,
     headers: &HeaderMap,
 ) -> Result<Peer> {
-    if let Some(token) = token(headers) {
+    let token = token(headers);
+    if loopback.admits(connection, token).await {
+        return Ok(owner.clone());
+    }
+    if let Some(token) = token {
         return owner.authenticate(token, Some(connection.client().ip())).await;
     }
     if connection.is_tls() {
         return Err(Error::unauthenticated("this peer wants a key", KEY_HINT));
     }
-    let is_owner = |account| account == 0 || account == rustix::process::geteuid().as_raw();
-    if loopback == LoopbackAccess::Owner && !connection.account().await.is_some_and(is_owner) {
-        return Err(Error::unauthenticated("this peer wants a key from other accounts", KEY_HINT));
-    }
-    Ok(owner.clone())
+    let hint = format!("{KEY_HINT}; {OTHER_ACCOUNTS_HINT}");
+    Err(Error::unauthenticated("this peer wants a key from other accounts", hint))
 }
 
 /// Other schemes of authorization are meant for a proxy in front of the peer.

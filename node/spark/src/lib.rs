@@ -36,10 +36,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::Router;
-use shoal_listener::Limits;
+use shoal_listener::{Limits, LoopbackAccess};
 use shoal_runtime::Peer;
 
-pub use self::access::LoopbackAccess;
 use self::service::ConnectService;
 
 /// The release of Spark whose meaning programs get.

@@ -14,12 +14,12 @@ use std::time::Duration;
 use axum::extract::{Extension, Request, State};
 use axum::response::Response;
 use http::header::USER_AGENT;
-use shoal_listener::Connection;
+use shoal_listener::{Connection, LoopbackAccess};
 use shoal_runtime::Peer;
 use shoal_spark_plan::unsupported;
 use shoal_types::Result;
 
-use crate::access::{LoopbackAccess, admit};
+use crate::access::admit;
 use crate::exception::{ErrorReporter, LongErrors, retry_if_cut_off, retry_if_stopping};
 use crate::grpc::GrpcCall;
 use crate::messages::errors::{FetchErrorDetailsRequest, FetchErrorDetailsResponse};
@@ -82,7 +82,7 @@ pub(crate) async fn handle(
     let worker = request.extensions().get::<WorkerAccess>().cloned();
     let admitted = match worker {
         Some(worker) => worker.admit(&headers).await,
-        None => admit(&service.owner, service.loopback, &connection, &headers).await,
+        None => admit(&service.owner, &service.loopback, &connection, &headers).await,
     };
     let client = match admitted {
         Ok(peer) => CallerService { service, peer, opened: Arc::default() },

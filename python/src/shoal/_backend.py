@@ -49,9 +49,6 @@ class Backend(ABC):
     def _post_office(self) -> PostOffice:
         raise Error("named actors need a mesh", "start a peer with: shoal up -d --allow-exec")
 
-    def _check_write(self) -> None:
-        """Refuses a write that would not go where the program means it to."""
-
     def _transaction(self) -> Transaction | None:
         return self._bound or self._state.transaction()
 

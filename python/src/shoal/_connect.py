@@ -20,6 +20,7 @@ from ._login import CERTIFICATE_BYTES_MAX, Login, checked_key, stored_login, tru
 from ._mesh import Mesh
 from ._packages import Packages
 from ._windows import NO_COMMAND_HINT, ON_WINDOWS
+from ._worker.local_token import default_data_directory
 
 
 def connect(
@@ -40,10 +41,10 @@ def connect(
 
     By default it is the peer that the variable ``SHOAL_PEER`` names, the one
     whose data is in ``SHOAL_DIR``, the mesh of ``shoal login``, or the peer in
-    the user's own directory. Where there is none, queries are answered on the
-    files of the program's folder, and a line on standard error says so.
-    If this machine has a peer that is down, writes are refused: they are meant
-    for the mesh. ``shoal.Folder()`` writes to the folder in any case.
+    the user's own directory. If that peer is down, it raises. Only where nothing
+    names a peer and none has ever run are queries answered on the files of the
+    program's folder, and a line on standard error says so. ``shoal.Folder()``
+    always uses that folder.
     Inside of a call that Shoal runs, a peer must be named.
 
     ``key`` is one from ``shoal key new``: by default ``SHOAL_KEY``, or the
@@ -64,6 +65,7 @@ def connect(
     if login is None:
         if key or pin:
             raise Error("there is a key or a pin, but no peer", 'name one: shoal.connect("https://HOST:PORT", key=…)')
+        _check_no_peer_is_meant()
         if _is_in_call():
             raise Error(
                 "inside of a call, connect() has no mesh, and its folder is deleted with all that is stored there",
@@ -73,10 +75,7 @@ def connect(
         if ON_WINDOWS:
             remark = f"on Windows, queries and functions need a mesh, so {NO_COMMAND_HINT}"
         print(f"no peer runs here: tables are the files of {os.getcwd()}; {remark}", file=sys.stderr)
-        folder, home = Folder(python, memory, threads, packages=packages), _home()
-        if home and (home / "identity").exists():
-            folder._stopped_peer = home
-        return folder
+        return Folder(python, memory, threads, packages=packages)
     first = Gateway(login.peers[0])
     if pin:
         login = _pinned_at_any(login, pin)
@@ -89,6 +88,20 @@ def connect(
     mesh.status()
     mesh._use_packages(packages)
     return mesh
+
+
+def _check_no_peer_is_meant() -> None:
+    """Local files with the names of the mesh's tables would give another answer."""
+    home = _home()
+    if home and (home / "library").exists():
+        what, remedy = f"the peer in '{home}' is a Rust program, which has no gateway", "connect to a guest of its mesh"
+    elif home and (home / "identity").exists():
+        what, remedy = f"the peer in '{home}' is down", "start it with: shoal up -d"
+    elif os.environ.get("SHOAL_DIR"):
+        what, remedy = f"no peer has run in '{home}'", "check SHOAL_DIR, or start one with: shoal up -d"
+    else:
+        return
+    raise Error(what, f"{remedy}; to work on this machine's files instead, use shoal.Folder()", "unreachable")
 
 
 def _is_in_call() -> bool:
@@ -194,9 +207,5 @@ def _running() -> str | None:
 
 
 def _home() -> Path | None:
-    directory, data, home = (os.environ.get(name) for name in ("SHOAL_DIR", "XDG_DATA_HOME", "HOME"))
-    if directory:
-        return Path(directory)
-    if data and os.path.isabs(data):
-        return Path(data) / "shoal"
-    return Path(home) / ".local/share/shoal" if home else None
+    directory = os.environ.get("SHOAL_DIR") or default_data_directory()
+    return Path(directory) if directory else None

@@ -43,8 +43,6 @@ class Folder(Session):
     ) -> None:
         self._state = ConnectionState()
         self._python = Python(python or sys.executable or "python3", memory, threads)
-        #: The directory of the peer that `connect` has found to be down.
-        self._stopped_peer: Path | None = None
         self._use_packages(packages)
 
     def __repr__(self) -> str:
@@ -74,7 +72,6 @@ class Folder(Session):
 
     def rm(self, name: str | Object) -> None:
         """Removes one file."""
-        self._check_write()
         os.unlink(existing_file(_name_of(name)))
 
     def append(self, name: str, rows: Any, *, request_id: str | None = None) -> Appended:
@@ -104,23 +101,13 @@ class Folder(Session):
     def _gateway(self, before: Gateway | None = None) -> Gateway:
         return engine(before.folder if isinstance(before, Engine) else os.getcwd())
 
-    def _check_write(self) -> None:
-        if self._stopped_peer is not None:
-            what = f"the peer in '{self._stopped_peer}' was down when this program connected, so nothing was written"
-            hint = "start it with: shoal up -d, and connect again; to write to this folder instead, use shoal.Folder()"
-            raise Error(what, hint)
-
     def _no_streams(self) -> Error:
-        if self._stopped_peer is None:
-            return Error("sources, views and sinks need a mesh", "start a peer with: shoal up -d; then connect()")
-        what = f"the peer in '{self._stopped_peer}' was down when this program connected, and streams need a mesh"
-        return Error(what, "start it with: shoal up -d, and connect again", "unreachable")
+        return Error("sources, views and sinks need a mesh", "start a peer with: shoal up -d; then connect()")
 
     def _exists(self, table: str) -> bool:
         return os.path.exists(table)
 
     def _put(self, source: Any, name: str, guard: str) -> Object:
-        self._check_write()
         _refuse_tables(name, guard)
         if isinstance(source, (str, os.PathLike)):
             path = existing_file(source)

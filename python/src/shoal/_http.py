@@ -21,6 +21,7 @@ from ._error import Error, error_of
 from ._idle_sockets import IdleSockets
 from ._liveness import Liveness, Silence
 from ._login import Login
+from ._worker.local_token import token_headers
 
 #: How long a gateway on this machine may take to take a connection, in seconds.
 CONNECT_SECONDS_MAX = 3.0
@@ -120,6 +121,7 @@ class Gateway:
     def _request(
         self, connection: _Connection, method: str, url: str, headers: Mapping[str, str] | None, body: Body | None
     ) -> http.client.HTTPResponse:
+        token = {} if self.is_tls or self._path else token_headers(self._host)
         try:
             connection.connect()
         except OSError as error:
@@ -133,7 +135,7 @@ class Gateway:
             # A large body may break off because the peer has refused it: its answer says why.
             broken: OSError | None = None
             try:
-                connection.request(method, url, body, {**self._headers, **(headers or {})})
+                connection.request(method, url, body, {**self._headers, **token, **(headers or {})})
             except (BrokenPipeError, ConnectionAbortedError, ConnectionResetError, ssl.SSLEOFError) as error:
                 broken = error
             try:

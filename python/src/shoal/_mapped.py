@@ -120,7 +120,6 @@ class Mapped(Answer):
             if detach or keep is not None:
                 raise Error("rows go into a table through this program, so it cannot detach", "save to a folder")
             return self._save_table(target)
-        self._session._check_write()
         self._check_session()
         folder = target if target.endswith("/") else f"{target}/"
 

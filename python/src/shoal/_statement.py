@@ -73,8 +73,6 @@ class Statement:
 
     def _run_in(self, transaction: Transaction | None) -> Answer:
         connection, is_write = self.connection, not only_reads(self.query)
-        if is_write:
-            connection._check_write()
         before = session = transaction.text if transaction else connection._state.text
 
         def ask() -> Batches:

@@ -75,7 +75,7 @@ impl Connection {
     }
 
     /// The user id of a client on this machine, as the kernel tells it. `None` if it is
-    /// unknown. The first call on a connection reads the kernel's table of sockets.
+    /// unknown. The first call on a connection asks the kernel.
     pub async fn account(&self) -> Option<u32> {
         let (client, server) = (self.client, self.server);
         let find = || async move { tokio::task::spawn_blocking(move || account::find(client, server)).await.ok()? };

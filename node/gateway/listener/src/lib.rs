@@ -18,6 +18,7 @@ mod client_stream;
 mod connection;
 mod limits;
 mod listener;
+mod loopback_access;
 mod socket;
 mod tls;
 mod tracked_body;
@@ -25,10 +26,10 @@ mod tracked_body;
 #[cfg(test)]
 mod tests;
 
-pub use account::can_identify_accounts;
 pub use authority::{Authority, fingerprint};
 pub use client_stream::ClientStream;
 pub use connection::{Connection, Protocol};
 pub use limits::Limits;
 pub use listener::{Listener, Serving};
+pub use loopback_access::{LoopbackAccess, OTHER_ACCOUNTS_HINT};
 pub use tls::{Identity, Tls, install_crypto_provider};

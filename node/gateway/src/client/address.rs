@@ -1,9 +1,11 @@
 //! The address of one peer's HTTP API.
 
 use reqwest::Url;
+use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 
 use super::{ClientError, Result};
 use crate::guard::is_loopback_host;
+use crate::token_file::{TOKEN_HEADER, read_token};
 
 const HTTPS: &str = "https://";
 
@@ -42,6 +44,16 @@ impl Address {
         rebased.set_path(url.path());
         rebased.set_query(url.query());
         rebased
+    }
+
+    /// The header with this account's token for the gateway. Empty if there is none.
+    pub(super) fn token_headers(&self) -> HeaderMap {
+        let token = self.shown.parse().ok().and_then(read_token);
+        let Some(mut value) = token.and_then(|token| HeaderValue::from_str(token.reveal()).ok()) else {
+            return HeaderMap::new();
+        };
+        value.set_sensitive(true);
+        HeaderMap::from_iter([(HeaderName::from_static(TOKEN_HEADER), value)])
     }
 
     pub(super) fn silent(&self) -> ClientError {

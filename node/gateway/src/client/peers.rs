@@ -164,6 +164,8 @@ impl Client {
             let address = self.route.current();
             *request.url_mut() = address.rebase(request.url());
             let again = if self.route.is_pinned { None } else { request.try_clone() };
+            // After the clone, so that the token of one peer does not go to another.
+            request.headers_mut().extend(address.token_headers());
             let error = match self.attend(address, self.http_for(address).execute(request), sent).await {
                 Ok(Ok(response)) => {
                     self.known.contact(address, Contact::hear);

@@ -67,7 +67,8 @@ impl Client {
 
     /// Asks one peer for its status, without watching it or moving on.
     pub(super) async fn ask_status(&self, address: &Address, time_max: Duration) -> reqwest::Result<Response> {
-        self.http_for(address).get(address.rebase(&self.url(&["status"]))).timeout(time_max).send().await
+        let request = self.http_for(address).get(address.rebase(&self.url(&["status"])));
+        request.headers(address.token_headers()).timeout(time_max).send().await
     }
 
     /// Asks a peer on this machine for the mesh's authority in the background, to reach those on other machines.

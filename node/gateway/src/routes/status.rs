@@ -38,5 +38,5 @@ pub(crate) async fn status(
     let view = StatusView::of(&status, moving?.as_ref()).with_program_peers(&program_peers).with_faces(faces);
     let cache = peer.remote_cache();
     let remote_cache = Some(crate::view::RemoteCacheView { bytes: cache.bytes, bytes_max: cache.bytes_max });
-    Ok(Json(StatusView { remote_cache, local_access: api.local_access, ..view }))
+    Ok(Json(StatusView { remote_cache, local_access: api.local_access(), ..view }))
 }

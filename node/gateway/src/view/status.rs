@@ -32,6 +32,9 @@ pub struct StatusView {
     /// Who may use the answering peer's gateway without a key.
     #[serde(default)]
     pub local_access: LocalAccess,
+    /// The release of the IANA time zone database that the answering peer uses, such as `2026a`.
+    #[serde(default)]
+    pub time_zone_rules: String,
 }
 
 /// The memory that a peer's share of remote files takes, and may take.
@@ -140,7 +143,8 @@ impl StatusView {
             secret_generation: status.secret_generation,
             secret_changing: status.secret_changing,
             remote_cache: None,
-            local_access: LocalAccess::All,
+            local_access: LocalAccess::default(),
+            time_zone_rules: crate::time_zone_rules().into(),
         }
     }
 }

@@ -31,6 +31,8 @@ pub struct ProgramOffer {
     pub labels: BTreeMap<String, String>,
     /// The variables of this process that programs get too.
     pub passed_variables: Vec<String>,
+    /// Further variables that programs get, with their values.
+    pub variables: Vec<(String, String)>,
     /// A folder that outlasts processes. They find it in `SHOAL_CACHE`. Entries that are unused for 30 days go.
     pub cache_dir: Option<PathBuf>,
     /// The peer and its gateway, by which processes start jobs and fetch the values of others.
@@ -101,7 +103,7 @@ impl ProgramOffer {
             .filter(is_passed)
             .filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
         let own = std::mem::take(&mut program.environment);
-        program.environment = cache.into_iter().chain(passed).chain(own).collect();
+        program.environment = cache.into_iter().chain(self.variables.clone()).chain(passed).chain(own).collect();
     }
 
     /// Tells a program its peer, and the folder for the values that it leaves there.

@@ -24,7 +24,7 @@ async fn serve() -> Served {
     let embedded = Embedded::start().await.unwrap();
     let gateway = Gateway::bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let client = Client::new(&gateway.address().to_string()).unwrap();
-    let serving = gateway.serve(&Api::default(), embedded.running.peer.clone());
+    let serving = gateway.serve(&Api::default(), embedded.running.peer.clone()).unwrap();
     Served { client, serving, _embedded: embedded }
 }
 

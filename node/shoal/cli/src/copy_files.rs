@@ -48,10 +48,11 @@ pub(crate) async fn run(options: &CopyOptions, has_version: bool) -> Result<Batc
             "leave it out: a file that was copied before and has not changed is skipped anyway",
         ));
     }
-    let client = options.target.client_if_any()?;
-    if client.is_none() && place::is_plain_name(&options.target_name) {
-        options.target.check_no_stopped_peer("begin a local path with ./")?;
-    }
+    // URLs and explicit paths mean the same with and without a mesh.
+    let client = match options.sources.iter().chain([&options.target_name]).any(|word| place::is_plain_name(word)) {
+        true => options.target.mesh("begin a local path with ./")?,
+        false => options.target.client_if_any()?,
+    };
     let parse = |word: &String| Place::parse(word, client.is_some());
     let sources = options.sources.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
     let target = parse(&options.target_name)?;

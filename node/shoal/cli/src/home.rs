@@ -34,6 +34,9 @@ pub const DIR_VAR: &str = "SHOAL_DIR";
 /// The environment variable that holds the mesh's secret.
 pub const SECRET_VAR: &str = "SHOAL_SECRET";
 
+/// The environment variable that may hold an invite.
+pub const INVITE_VAR: &str = "SHOAL_INVITE";
+
 /// The environment variable that stands for `shoal up --allow-remote`.
 pub const ALLOW_REMOTE_VAR: &str = "SHOAL_ALLOW_REMOTE";
 
@@ -155,13 +158,13 @@ impl Home {
         Ok(DataDir(&self.dir).stored_secret()?)
     }
 
-    /// Finds the mesh's secret in the environment, `file`, the invite or the directory, in this order.
+    /// Returns the `given` secret, or else the directory's.
     ///
     /// The secret is stored for the next start. If there is none, a new one is generated, unless
     /// the peer `joins` an existing mesh.
-    pub fn secret(&self, file: Option<&Path>, invite: Option<&Invite>, joins: bool) -> Result<String, Failure> {
+    pub fn secret(&self, given: Option<String>, joins: bool) -> Result<String, Failure> {
         let kept = self.stored_secret()?;
-        let secret = match (Self::given_secret(file, invite)?, &kept) {
+        let secret = match (given, &kept) {
             (Some(given), _) => given,
             (None, Some(kept)) => return Ok(kept.clone()),
             (None, None) if joins => {
@@ -183,18 +186,16 @@ impl Home {
         Ok(secret)
     }
 
-    /// Finds a secret in the environment, `file` or the invite, in this order.
-    pub fn given_secret(file: Option<&Path>, invite: Option<&Invite>) -> Result<Option<String>, Failure> {
-        Ok(match (std::env::var(SECRET_VAR).ok().filter(|secret| !secret.trim().is_empty()), file) {
-            (Some(secret), _) => Some(secret.trim().to_owned()),
-            (None, Some(file)) => Some(read_secret(file)?.ok_or_else(|| {
-                Failure::usage(
-                    format!("there is no secret in '{}'", file.display()),
-                    "shoal secret prints a peer's own",
-                )
-            })?),
-            (None, None) => invite.map(|invite| invite.secret.clone()),
+    /// Reads the secret in the file that an option names.
+    pub fn secret_in(file: &Path) -> Result<String, Failure> {
+        read_secret(file)?.ok_or_else(|| {
+            Failure::usage(format!("there is no secret in '{}'", file.display()), "shoal secret prints a peer's own")
         })
+    }
+
+    /// Reads the secret in the environment.
+    pub fn exported_secret() -> Option<String> {
+        std::env::var(SECRET_VAR).ok().map(|secret| secret.trim().to_owned()).filter(|secret| !secret.is_empty())
     }
 
     /// Deletes the stored secret, so that the next start is given one or generates one.
@@ -297,9 +298,9 @@ mod tests {
         let (_guard, home) = home();
         let identity = home.identity().unwrap();
         assert_eq!(home.identity().unwrap(), identity);
-        let secret = home.secret(None, None, false).unwrap();
+        let secret = home.secret(None, false).unwrap();
         assert!(secret.len() >= 32, "{} characters", secret.len());
-        assert_eq!(home.secret(None, None, true).unwrap(), secret);
+        assert_eq!(home.secret(None, true).unwrap(), secret);
         assert_eq!(mode(&home.secret_file()), 0o600);
         assert_eq!(mode(&home.dir().join("identity")), 0o600);
         assert_eq!(mode(home.dir()), 0o700);
@@ -308,7 +309,7 @@ mod tests {
     #[test]
     fn joining_without_a_secret_is_refused_rather_than_given_a_new_one() {
         let (_guard, home) = home();
-        assert!(matches!(home.secret(None, None, true), Err(Failure::Message { code: 2, .. })));
+        assert!(matches!(home.secret(None, true), Err(Failure::Message { code: 2, .. })));
         assert_eq!(home.stored_secret().unwrap(), None);
     }
 
@@ -317,7 +318,7 @@ mod tests {
         let (guard, home) = home();
         let file = guard.path().join("given");
         fs::write(&file, "  a secret of a mesh \n").unwrap();
-        assert_eq!(home.secret(Some(&file), None, true).unwrap(), "a secret of a mesh");
+        assert_eq!(home.secret(Some(Home::secret_in(&file).unwrap()), true).unwrap(), "a secret of a mesh");
         assert_eq!(home.stored_secret().unwrap().as_deref(), Some("a secret of a mesh"));
     }
 

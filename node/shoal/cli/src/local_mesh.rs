@@ -114,7 +114,7 @@ impl LocalMesh {
         let place = MeshDir::new(options.dir.clone())?;
         let secret = Home::locate(Some(&place.dir))?;
         secret.create()?;
-        secret.secret(None, None, false)?;
+        secret.secret(Home::exported_secret(), false)?;
         let shared = child::Options {
             program: options.program.clone(),
             secret_file: secret.secret_file(),

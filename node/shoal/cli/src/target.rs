@@ -1,7 +1,7 @@
 //! Finds the peer that a command talks to, and the key for it.
 //!
-//! In this order: the peer that is named, the one in the directory that is named,
-//! the mesh that the user is logged in to, the peer in the default directory.
+//! In this order: `--peer`, `--dir`, `SHOAL_PEER`, `SHOAL_DIR`, the mesh that the user is logged in to, the peer in
+//! the default directory.
 
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -27,6 +27,9 @@ const KEY_VAR: &str = "SHOAL_KEY";
 
 /// The environment variable that names a PEM file of issuers to trust.
 const CA_FILE_VAR: &str = "SHOAL_CA_FILE";
+
+/// How most commands are told to work on local files.
+pub const ADD_LOCAL: &str = "add --local";
 
 /// The options that select a peer. They read the environment on use, because clap would repeat
 /// values from there in every usage message.
@@ -78,7 +81,7 @@ impl Target {
     }
 
     /// Returns a client if a peer is chosen or runs here. A chosen peer is used even if it does not answer.
-    pub fn client_if_any(&self) -> Result<Option<Client>, Failure> {
+    pub(crate) fn client_if_any(&self) -> Result<Option<Client>, Failure> {
         if let Some(client) = self.chosen_client()? {
             return Ok(Some(client));
         }
@@ -86,47 +89,39 @@ impl Target {
         home.running_peer().map(|peer| local_client(&home, &peer.gateway)).transpose()
     }
 
-    /// Refuses a write that finds no peer, if this machine has one that is down. The write would go to local files,
-    /// where the same command otherwise changes the mesh. `local_way` says how to ask for those.
-    pub fn check_no_stopped_peer(&self, local_way: &str) -> Result<(), Failure> {
-        let Some(home) = Home::locate(self.dir.as_deref()).ok().filter(Home::has_identity) else { return Ok(()) };
-        refuse_library_peer(&home)?;
-        Err(Failure::mesh(
-            format!("the peer in '{}' is down, so nothing was written", home.dir().display()),
-            format!("start it with: shoal up -d{}; to write on this machine instead, {local_way}", home.dir_option()),
-        ))
-    }
-
-    /// Returns the warning for a command that has found no peer and uses local files, if a peer was probably meant.
-    /// `local_way` says how to ask for local files.
-    pub fn fallback_warning(&self, local_way: &str) -> Option<String> {
-        let home = Home::locate(self.dir.as_deref()).ok()?;
-        let dir = home.dir().display();
-        let (cause, remedy) = if home.library_peer().is_some() {
-            (format!("the peer in '{dir}' is a Rust program, which has no gateway"), "use a guest of its mesh".into())
-        } else if home.has_identity() {
-            (format!("the peer in '{dir}' is down"), format!("start it with 'shoal up -d{}'", home.dir_option()))
-        } else if self.dir.is_some() {
-            (format!("no peer has run in '{dir}'"), "check --dir".into())
-        } else if variable(DIR_VAR).is_some() && home.dir().is_relative() {
-            // An absolute path is often set in advance, for a peer that may never be started.
-            (format!("no peer has run in '{dir}'"), format!("set {DIR_VAR} to an absolute path"))
-        } else {
-            return None;
-        };
-        Some(format!("warning: {cause}, so this command uses local files; {remedy}, or {local_way}"))
-    }
-
-    /// Prints the [warning](Self::fallback_warning), if there is one.
-    pub fn warn_of_fallback(&self, local_way: &str) {
-        if let Some(warning) = self.fallback_warning(local_way) {
-            say(warning);
+    /// Returns the mesh for a command that can also work on local files. `None` means local files: nothing names a
+    /// peer or a directory, and no peer has ever run here. `local_way` says how to ask for local files.
+    ///
+    /// # Errors
+    /// A peer is meant and does not run. Local files of the same names would give another answer.
+    pub fn mesh(&self, local_way: &str) -> Result<Option<Client>, Failure> {
+        if let Some(client) = self.client_if_any()? {
+            return Ok(Some(client));
         }
+        let Ok(home) = Home::locate(self.dir.as_deref()) else { return Ok(None) };
+        let dir = home.dir().display();
+        let (what, remedy) = if home.library_peer().is_some() {
+            (format!("the peer in '{dir}' is a Rust program, which has no gateway"), home.guest_hint())
+        } else if home.has_identity() {
+            (format!("the peer in '{dir}' is down"), format!("start it with: shoal up -d{}", home.dir_option()))
+        } else if self.dir.is_some() || variable(DIR_VAR).is_some() {
+            let source = if self.dir.is_some() { "--dir" } else { DIR_VAR };
+            let remedy = format!("check {source}, or start one with: shoal up -d{}", home.dir_option());
+            (format!("no peer has run in '{dir}'"), remedy)
+        } else {
+            return Ok(None);
+        };
+        Err(Failure::mesh(what, format!("{remedy}; to work on this machine's files instead, {local_way}")))
+    }
+
+    /// Like [`Target::mesh`], for a command with the option `--local`.
+    pub fn mesh_unless_local(&self, is_local: bool) -> Result<Option<Client>, Failure> {
+        if is_local { Ok(None) } else { self.mesh(ADD_LOCAL) }
     }
 
     /// A client of the peer that is named, or of the mesh that the user is logged in to.
     fn chosen_client(&self) -> Result<Option<Client>, Failure> {
-        if let Some(peer) = self.peer.clone().or_else(|| std::env::var(PEER_VAR).ok()) {
+        if let Some(peer) = self.peer.clone().or_else(|| std::env::var(PEER_VAR).ok().filter(|_| self.dir.is_none())) {
             // An empty name asks for the peer that runs here.
             return Some(peer.trim().to_owned()).filter(|peer| !peer.is_empty()).map(named_client).transpose();
         }

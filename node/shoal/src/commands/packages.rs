@@ -61,12 +61,7 @@ struct PinnedFiles {
 
 impl PackagesArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
-        let client = if self.local { None } else { self.target.client_if_any()? };
-        if client.is_none() && !self.local {
-            self.target.check_no_stopped_peer("add --local")?;
-            self.target.warn_of_fallback("add --local");
-        }
-        let mesh = client.map(Failover::new);
+        let mesh = self.target.mesh_unless_local(self.local)?.map(Failover::new);
         let retention = Retention::Lasting(self.bucket.as_deref().map(BucketName::new).transpose()?);
         if mesh.is_none() && self.bucket.is_some() {
             return Err(Failure::request("--bucket needs a mesh, and no peer runs", "leave it out for local files"));

@@ -14,7 +14,7 @@ use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
 use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError, parse_duration_ms};
-use shoal_cli::target::Target;
+use shoal_cli::target::{ADD_LOCAL, Target};
 use shoal_cli::units;
 use shoal_gateway::ClientError;
 use shoal_gateway::view::{JobView, RunFeed, RunOptions, RunRequest};
@@ -30,8 +30,8 @@ use super::job::print_detached;
 use super::sql::origin::{Origin, mesh_is_not_asked};
 use super::sql::source::Source;
 
-/// Run any program over data, where the data is. Where a peer runs, the mesh does it, over its objects; elsewhere
-/// this machine does, over local files.
+/// Run any program over data, where the data is. The mesh does it, over its objects. With --local, or where no
+/// peer has ever run, this machine does, over local files.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal run --input logs/ 'grep ERROR'                     lines on stdin; what it prints comes back
@@ -167,21 +167,11 @@ impl RunArgs {
         let files = files::going_along(&commands, &self.file)?;
         self.terms.warn_of_unseen_files(&commands);
         let (request, options) = self.request(&files)?;
-        let client = if self.local { None } else { self.target.client_if_any()? };
-        let Some(client) = client else {
-            if !self.local && self.output.is_some() {
-                self.target.check_no_stopped_peer("add --local")?;
-            }
-            if let Some(name) = of_mesh {
-                let has_peer = self.target.client_if_any().is_ok_and(|client| client.is_some());
-                if has_peer || self.target.check_no_stopped_peer("").is_err() {
-                    return Err(mesh_is_not_asked(&name, !has_peer));
-                }
+        let Some(client) = self.target.mesh_unless_local(self.local)? else {
+            if let Some(name) = of_mesh.filter(|_| !matches!(self.target.mesh(ADD_LOCAL), Ok(None))) {
+                return Err(mesh_is_not_asked(&name));
             }
             JobFlags::check_local(&self.job_options())?;
-            if !self.local {
-                self.target.warn_of_fallback("add --local");
-            }
             let embedded = Embedded::start().await?;
             let outcome = interruptible(self.here(&embedded.running.peer, request, options, files), async || {}).await;
             // Waits until what a job has not finished is removed.

@@ -11,8 +11,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::{Interrupts, say};
 use shoal_cli::stdout;
 use shoal_host::Embedded;
-use shoal_listener::{Listener, Protocol, can_identify_accounts};
-use shoal_spark::LoopbackAccess;
+use shoal_listener::{Listener, LoopbackAccess, Protocol};
 
 use self::classic::{ClassicPackage, share_python, use_python};
 use self::submit::SubmitArgs;
@@ -85,11 +84,14 @@ impl SparkArgs {
         }
         let mut interrupts = Interrupts::listen()?;
         let listener = self.bind(if launch.command.is_empty() { USUAL_PORT } else { 0 }).await?;
-        let url = format!("sc://{}", listener.address());
+        // A client reads files and runs Python as this process's user, so other accounts are kept out.
+        let access = LoopbackAccess::owner();
+        let token = access.token().map(|token| format!("/;x-shoal={}", token.reveal())).unwrap_or_default();
+        let url = format!("sc://{}{token}", listener.address());
         let embedded = Embedded::start().await?;
         let router = shoal_spark::router(
             embedded.running.peer.clone(),
-            loopback_access(),
+            access,
             embedded.running.connector(),
             embedded.running.programs(),
         );
@@ -136,13 +138,4 @@ pub(crate) async fn run_dev(mut args: DevArgs) -> Result<(), Failure> {
     let package = ClassicPackage::unpack()?;
     args.environment.push(package.python_path(Vec::new()));
     args.run(shoal_host::memory_bytes()).await
-}
-
-/// A client reads files and runs Python as this process's user. So other accounts are kept out, where that can be done.
-fn loopback_access() -> LoopbackAccess {
-    if can_identify_accounts() {
-        return LoopbackAccess::Owner;
-    }
-    say("warning: this system does not tell who connects, so every account of this machine can act as you here");
-    LoopbackAccess::All
 }

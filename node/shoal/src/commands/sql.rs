@@ -21,7 +21,7 @@ use shoal_cli::answer::{OutputFormat, RowFormat};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::interruptible;
 use shoal_cli::submission::{JobFlags, parse_duration_ms};
-use shoal_cli::target::Target;
+use shoal_cli::target::{ADD_LOCAL, Target};
 use shoal_cli::{stdout, units};
 use shoal_engine::{NamedQueries, ScriptStatement};
 
@@ -30,8 +30,8 @@ use self::pipes::PipeFormat;
 use self::session::Session;
 use super::job::print_detached;
 
-/// Run SQL. Where a peer runs, the mesh answers, and tables are its objects; elsewhere this process answers by
-/// itself, and tables are local files.
+/// Run SQL. The mesh answers, and tables are its objects. With --local, or where no peer has ever run, this
+/// process answers, and tables are local files.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal sql \"SELECT count(*) FROM 'trips/*.parquet'\"
@@ -126,7 +126,8 @@ impl SqlArgs {
             if self.job.options(None).request_id.is_some() {
                 return Err(Failure::usage("--request-id names statements that are given", "give them, or -f FILE"));
             }
-            let session = self.session(false)?;
+            let session = self.session(false);
+            session.check_peer()?;
             let outcome = prompt::run(&session, shape.format, self.stats).await;
             return transaction::close(&session, outcome).await;
         }
@@ -151,9 +152,12 @@ impl SqlArgs {
         let is_write = |it: &ScriptStatement| !it.only_reads() && (has_session || !it.is_temporary());
         let (writes, last_write) = (statements.iter().any(is_write), statements.iter().rposition(is_write));
         let session = self
-            .session(is_stdin_taken)?
+            .session(is_stdin_taken)
             .single(matches!(&statements[..], [one] if !one.needs_session()))
             .writing(writes);
+        if session.means_mesh() {
+            ScriptStatement::check_tables_are_read(&statements)?;
+        }
         let work = async {
             let (mut named, mut answers) = (NamedQueries::default(), 0);
             for (at, statement) in statements.iter().enumerate() {
@@ -205,7 +209,8 @@ impl SqlArgs {
             let hint = "shoal sql --watch \"SELECT count(*) FROM live.bids\"";
             return Err(Failure::usage("--watch takes one query, which writes nothing and reads no pipe", hint));
         };
-        let session = self.session(is_stdin_taken)?;
+        let session = self.session(is_stdin_taken);
+        session.check_peer()?;
         interruptible(watch::run(&session, query, shape), async || session.cancel().await).await
     }
 
@@ -233,7 +238,9 @@ impl SqlArgs {
             let hint = "a stored table is SCHEMA.NAME";
             return Err(Failure::usage("--detach takes at least one statement that answers or writes", hint));
         }
-        let (session, mut named) = (self.session(is_stdin_taken)?, NamedQueries::default());
+        let (session, mut named) = (self.session(is_stdin_taken), NamedQueries::default());
+        session.check_peer()?;
+        ScriptStatement::check_tables_are_read(&statements)?;
         let is_one = !last.is_temporary() && !last.needs_session() && before.iter().all(ScriptStatement::names_query);
         if !is_one || statements.iter().any(|statement| named.take(statement).is_err()) {
             return print_detached(&session.detach_script(&text).await?, false);
@@ -241,20 +248,13 @@ impl SqlArgs {
         print_detached(&session.detach(&named.within(last)).await?, false)
     }
 
-    /// Opens a session on the peer that is named or runs here, or else in this process.
-    fn session(&self, is_stdin_taken: bool) -> Result<Session, Failure> {
-        // With --local the peer only serves hints on where a table is, so its errors do not matter.
-        let client = match self.local {
-            true => self.target.client_if_any().ok().flatten(),
-            false => self.target.client_if_any()?,
-        };
-        let stopped_peer = self.target.check_no_stopped_peer("add --local").err().filter(|_| client.is_none());
-        let warning = self.target.fallback_warning("add --local").filter(|_| client.is_none() && !self.local);
-        let session = Session::new(client, self.local, self.task_memory, self.stdin_format, is_stdin_taken);
-        let session = session.beside_stopped_peer(stopped_peer).with_fallback_warning(warning);
+    /// Opens a session on the mesh, or in this process.
+    fn session(&self, is_stdin_taken: bool) -> Session {
+        let mesh = self.target.mesh(ADD_LOCAL);
+        let session = Session::new(mesh, self.local, self.task_memory, self.stdin_format, is_stdin_taken);
         let mut terms = self.job.terms();
         terms.is_fresh = self.no_reuse;
-        Ok(session.escaping_formulas(self.escape_formulas).with_options(self.job.options(self.timeout), terms))
+        session.escaping_formulas(self.escape_formulas).with_options(self.job.options(self.timeout), terms)
     }
 
     /// Runs one statement, and writes its answer.

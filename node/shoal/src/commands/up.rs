@@ -10,14 +10,12 @@ mod kept_options;
 mod offer;
 pub(super) mod ports;
 
-use std::ffi::OsString;
-use std::io::{self, IsTerminal};
+use std::io::IsTerminal;
 use std::net::Ipv4Addr;
-use std::os::unix::process::CommandExt;
 use std::time::Duration;
 
 use shoal_cli::failure::Failure;
-use shoal_cli::home::{ANSWER_CACHE_VAR, Home, PeerFile, SECRET_VAR};
+use shoal_cli::home::{ANSWER_CACHE_VAR, Home, PeerFile};
 use shoal_cli::interrupt::{Interrupts, say};
 use shoal_cli::traces::Collector;
 use shoal_cli::units::parse_bytes;
@@ -33,7 +31,6 @@ use shoal_types::{PeerInfo, RoleChange, SecretText};
 use tokio::signal::unix::{SignalKind, signal};
 
 pub(crate) use self::args::UpArgs;
-use self::given_invite::read_invite;
 use self::greeting::greeting;
 use self::kept_options::KeptOptions;
 
@@ -72,7 +69,7 @@ impl UpArgs {
         let allowed = Allowed::parse(&self.allow_remote).map_err(|error| Failure::usage(&error, error.hint()))?;
         if self.allow_exec && self.faces.local_access == LocalAccess::All && self.parent.is_none() {
             say("warning: every account of this machine can run programs as this user, and so read the mesh's secret");
-            say("hint: --local-access owner asks other accounts for a key");
+            say("hint: with --local-access owner, which is the default, other accounts need a key");
         }
         let (home, memory) = (Home::locate(self.dir.as_deref())?, self.memory.unwrap_or_else(memory_bytes));
         let mut offer = self.offer.offer(self.allow_exec, &home, memory)?;
@@ -88,7 +85,7 @@ impl UpArgs {
         if let Some(parent) = self.parent {
             end_with_parent(parent)?;
         }
-        let invite = self.invite.as_deref().map(read_invite).transpose()?;
+        let invite = self.read_invite()?;
         options.announce();
         let join: Vec<String> =
             self.join.iter().chain(invite.iter().flat_map(|invite| &invite.addresses)).cloned().collect();
@@ -119,15 +116,20 @@ impl UpArgs {
         let gateway = Gateway::bind(reserved_gateway.value).await?;
         drop(reserved_gateway);
         let faces = self.faces.bind().await?;
-        let is_given = invite.is_some() || self.secret_file.is_some() || std::env::var_os(SECRET_VAR).is_some();
+        let given_secret = self.given_secret(invite.as_ref())?;
         let secret_before = home.stored_secret()?;
-        let is_drawn = !is_given && secret_before.is_none();
-        let secret = home.secret(self.secret_file.as_deref(), invite.as_ref(), self.guest || !join.is_empty())?;
+        let is_drawn = given_secret.is_none() && secret_before.is_none();
+        let secret = home.secret(given_secret, self.guest || !join.is_empty())?;
         let secrets = remembered_secrets(&*store, SecretText::new(secret))?;
         home.store_secret(&secrets.current)?;
         let name = self.name.clone().or(remembered_name(&*store)?).unwrap_or_else(host_name);
         let slots = self.slots.unwrap_or_else(|| slots(cores(), memory));
         offer.gateway = Some((peer, gateway.address()));
+        if faces.api.loopback_access().token().is_some() {
+            // Programs have another home directory.
+            let folder = shoal_gateway::tokens_folder().map(|folder| folder.display().to_string());
+            offer.variables.extend(folder.map(|folder| (shoal_gateway::TOKENS_VAR.to_owned(), folder)));
+        }
         let programs = self.allow_exec.then(|| LocalPrograms::new(&home.programs(), offer)).transpose()?;
         let mut parts = Parts {
             network: Network::Mesh {
@@ -157,7 +159,7 @@ impl UpArgs {
             parts.info = parts.info.into_guest();
         }
         let mut remote = RemoteConfig::new(allowed);
-        remote.instance_role |= self.instance_role;
+        remote.instance_role = self.instance_role || (remote.instance_role && !self.kept.forgets("instance-role"));
         let running = tokio::select! {
             running = RunningPeer::start(parts, remote, programs) => running.inspect_err(|_| {
                 // A secret generated for a failed start would keep the peer from joining a mesh later.
@@ -191,7 +193,7 @@ impl UpArgs {
         if let Some(collector) = Collector::from_env() {
             collector.export_jobs(&running.peer);
         }
-        let serving = gateway.serve(&faces.api, running.peer.clone());
+        let serving = gateway.serve(&faces.api, running.peer.clone())?;
         let faces = faces.serve(&running, &home);
         let announced = PeerFile {
             pid: std::process::id(),
@@ -259,15 +261,6 @@ async fn keep_secrets(peer: Peer, home: Home) {
             tracing::warn!(message, "the new secret is not where 'shoal secret' looks");
         }
         peer.secrets_after(seen).await;
-    }
-}
-
-/// Replaces this process by the same program, with `arguments` and one more environment variable.
-/// Returns only on failure.
-fn restart(arguments: impl IntoIterator<Item = OsString>, variable: &str, value: &str) -> io::Error {
-    match std::env::current_exe() {
-        Ok(program) => std::process::Command::new(program).args(arguments).env(variable, value).exec(),
-        Err(error) => error,
     }
 }
 

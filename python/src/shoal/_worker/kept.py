@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from . import scope
 from .control import Outcome
+from .local_token import token_headers
 from .outcomes import dump, load_among
 from .wire import hook
 
@@ -136,6 +137,7 @@ def _fetch(holder: str, name: str, size: int) -> memoryview:
 
     assert host is not None
     headers = {"x-shoal": "1", **({"authorization": f"Bearer {request['key']}"} if request["key"] else {})}
+    headers.update(token_headers(host.gateway))
     connection = http.client.HTTPConnection(host.gateway, timeout=SILENCE_SECONDS_MAX)
     try:
         connection.request("GET", f"/v1/values/{request['owner']}/{name}/{holder}", headers=headers)

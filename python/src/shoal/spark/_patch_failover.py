@@ -26,7 +26,7 @@ def apply() -> None:
     connect, initialize = DefaultChannelBuilder.toChannel, SparkConnectClient.__init__
 
     def to_channel(self: Any) -> Any:
-        is_alone = os.environ.get("SHOAL_SPARK_LOCAL") == f"sc://{self.endpoint}"
+        is_alone = os.environ.get("SHOAL_SPARK_LOCAL", "").partition("/;")[0] == f"sc://{self.endpoint}"
         return connect(self) if is_alone else _FailoverChannel(self, connect)
 
     @functools.wraps(initialize)

@@ -150,7 +150,7 @@ impl AddArgs {
         let credential = Credential { settings: self.gather_settings()?, name: self.name, scope: self.scope };
         check_credential(&credential)?;
         let done = format!("stored '{}' for {}", credential.name, credential.scope);
-        if let Some(client) = self.place.mesh_to_change()? {
+        if let Some(client) = self.place.mesh()? {
             client.add_credential(credential, self.replace).await?;
             say(format!("{done} in the mesh"));
         } else {
@@ -228,7 +228,7 @@ impl ListArgs {
 
 impl RemoveArgs {
     async fn run(self) -> Result<(), Failure> {
-        match self.place.mesh_to_change()? {
+        match self.place.mesh()? {
             Some(client) => client.remove_credential(&self.name).await?,
             None => user_file()?.remove(&self.name)?,
         }
@@ -238,18 +238,8 @@ impl RemoveArgs {
 }
 
 impl Place {
-    /// Like [`Place::mesh`], for a change. It is refused while this machine's peer is down.
-    fn mesh_to_change(&self) -> Result<Option<Client>, Failure> {
-        let mesh = self.mesh()?;
-        if mesh.is_none() && !self.local {
-            self.target.check_no_stopped_peer("add --local")?;
-            self.target.warn_of_fallback("add --local");
-        }
-        Ok(mesh)
-    }
-
     fn mesh(&self) -> Result<Option<Client>, Failure> {
-        if self.local { Ok(None) } else { self.target.client_if_any() }
+        self.target.mesh_unless_local(self.local)
     }
 }
 

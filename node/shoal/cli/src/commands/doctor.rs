@@ -11,7 +11,7 @@ mod zones;
 
 use clap::Args;
 use shoal_gateway::view::{ExaminationView, PlacementReport, StatusView};
-use shoal_gateway::{ClientError, LocalAccess};
+use shoal_gateway::{ClientError, LocalAccess, time_zone_rules};
 use shoal_messages::release_of;
 use shoal_types::{Error, ErrorCode, Health};
 
@@ -47,7 +47,7 @@ pub struct DoctorArgs {
 impl DoctorArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let home = Home::locate(self.target.dir.as_deref())?;
-        let mut findings = vec![open_files_finding()];
+        let mut findings = vec![open_files_finding(), time_zones_finding("this command", time_zone_rules())];
         findings.extend(disk::check_in_time(home.dir()));
         match self.target.client_if_any()?.map(crate::target::stay_at_peer) {
             Some(client) => {
@@ -117,6 +117,11 @@ fn open_files_finding() -> Finding {
     }
 }
 
+/// Names the release of the time zone rules that a program has built in.
+fn time_zones_finding(program: &str, release: &str) -> Finding {
+    Finding::fine("tzdata", format!("{program} has the time zone rules of IANA release {release}"))
+}
+
 /// Derives findings from the peer's status and the other members' reports.
 fn mesh_findings(
     status: &StatusView,
@@ -137,6 +142,9 @@ fn mesh_findings(
     let notices = status.notices.iter().map(|notice| Finding::new("mesh", Grade::Odd, notice, ""));
     findings.extend(notices);
     findings.push(access_finding(status.local_access, this.is_some_and(|this| this.runs_programs)));
+    if !["", time_zone_rules()].contains(&status.time_zone_rules.as_str()) {
+        findings.push(time_zones_finding("the peer", &status.time_zone_rules));
+    }
     let addresses = this.map_or(0, |this| this.addresses.len());
     for examination in examinations {
         findings.extend(member_findings(this.map_or("", |this| &this.version), addresses, examination));
@@ -152,7 +160,9 @@ fn access_finding(access: LocalAccess, runs_programs: bool) -> Finding {
     let remedy = "if others have accounts there, ask them for a key: shoal up --local-access owner";
     let all = "every account of the peer's machine can read and delete data without a key";
     match (access, runs_programs) {
-        (LocalAccess::Owner, _) => Finding::fine("access", "other accounts of the peer's machine need a key"),
+        (LocalAccess::Owner | LocalAccess::Token, _) => {
+            Finding::fine("access", "other accounts of the peer's machine need a key")
+        }
         (LocalAccess::All, false) => {
             Finding::new("access", Grade::Fine, format!("{all}, and rotate the secret"), remedy)
         }

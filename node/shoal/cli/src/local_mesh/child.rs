@@ -12,7 +12,7 @@ use tokio::process::Command;
 
 use super::{Network, WriteMode};
 use crate::failure::Failure;
-use crate::home::{ALLOW_REMOTE_VAR, ANSWER_CACHE_VAR, DIR_VAR, Home, PeerFile, SECRET_VAR};
+use crate::home::{ALLOW_REMOTE_VAR, ANSWER_CACHE_VAR, DIR_VAR, Home, INVITE_VAR, PeerFile, SECRET_VAR};
 
 /// How long a child may take to stop before it is killed. It exceeds the peer's own time limit.
 const STOP_TIME_MAX: Duration = Duration::from_secs(20);
@@ -110,7 +110,7 @@ impl Child {
             None => command.arg("--new"),
         };
         // These variables configure this process and must not reach its peers.
-        command.env_remove(DIR_VAR).env_remove(SECRET_VAR).env_remove("SHOAL_PEER");
+        command.env_remove(DIR_VAR).env_remove(SECRET_VAR).env_remove(INVITE_VAR).env_remove("SHOAL_PEER");
         // A separate process group keeps Ctrl-C from the child. This process gets it and stops the
         // peers gracefully.
         command.process_group(0).kill_on_drop(true);

@@ -127,6 +127,7 @@ mod tests {
             secret_changing: false,
             remote_cache: None,
             local_access: Default::default(),
+            time_zone_rules: String::new(),
         }
     }
 

@@ -65,15 +65,11 @@ impl Origin {
 }
 
 /// The refusal of a name with `shoal://`, where this process would take it for a file although there is a mesh.
-pub(crate) fn mesh_is_not_asked(name: &str, is_peer_down: bool) -> Failure {
-    let what = |why: &str| format!("'{name}' is in the mesh, and {why}");
-    match is_peer_down {
-        true => Failure::mesh(what("this machine's peer is down"), "start it with: shoal up -d"),
-        false => Failure::request(
-            what("with --local or a pipe, this process has only files here"),
-            "leave out --local, store the pipe with shoal put, or fetch the files with shoal get",
-        ),
-    }
+pub(crate) fn mesh_is_not_asked(name: &str) -> Failure {
+    Failure::request(
+        format!("'{name}' is in the mesh, and with --local this process has only files here"),
+        "leave out --local, or fetch the files with shoal get",
+    )
 }
 
 fn is_file(table: &str) -> bool {

@@ -2,19 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Once, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use shoal_cli::answer::Sink;
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
-use shoal_cli::interrupt::say;
 use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError};
 use shoal_cli::verification::{tell_findings, tell_findings_unknown};
 use shoal_engine::{ScriptStatement, SqlSession, TransactionControl};
 use shoal_gateway::view::{EventView, JobView, RunReport};
 use shoal_gateway::{Client, ClientError, parse_request_id};
 use shoal_host::Embedded;
-use shoal_types::{Error, ErrorCode, JobOptions, JobTerms, JobWork, Query};
+use shoal_types::{Error, ErrorCode, JobOptions, JobTerms, JobWork, Query, shown_url};
 use tokio::sync::OnceCell;
 
 use super::carried_session::CarriedSession;
@@ -29,11 +28,8 @@ pub(super) struct Session {
     client: Option<Client>,
     /// Whether this process answers even if there is a peer: `--local`.
     is_local: bool,
-    /// The refusal of a write, if this machine's peer is down.
-    stopped_peer: Option<Failure>,
-    /// The warning that local files are used in place of the mesh. The first statement that runs prints it.
-    fallback_warning: Option<String>,
-    warn_once: Once,
+    /// Why there is no client, if a peer is meant.
+    missing_peer: Option<Failure>,
     task_memory: u64,
     /// Whether the process ends after one statement.
     is_single: bool,
@@ -62,9 +58,10 @@ pub(super) struct JobRun {
 }
 
 impl Session {
-    /// Creates a session that asks `client`. Without a client, or if `is_local`, this process answers.
+    /// Creates a session that asks `mesh`. If there is none, or if `is_local`, this process answers. If the mesh is an
+    /// error, only statements that read nothing but a pipe can run.
     pub(super) fn new(
-        client: Option<Client>,
+        mesh: Result<Option<Client>, Failure>,
         is_local: bool,
         task_memory: u64,
         stdin_format: Option<PipeFormat>,
@@ -72,11 +69,9 @@ impl Session {
     ) -> Self {
         let pipes = Arc::new(Pipes::new(stdin_format, is_stdin_taken));
         Self {
-            client,
+            client: mesh.clone().ok().flatten(),
             is_local,
-            stopped_peer: None,
-            fallback_warning: None,
-            warn_once: Once::new(),
+            missing_peer: mesh.err(),
             task_memory,
             is_single: false,
             escapes_formulas: false,
@@ -97,14 +92,6 @@ impl Session {
         Self { is_single, ..self }
     }
 
-    pub(super) fn beside_stopped_peer(self, stopped_peer: Option<Failure>) -> Self {
-        Self { stopped_peer, ..self }
-    }
-
-    pub(super) fn with_fallback_warning(self, fallback_warning: Option<String>) -> Self {
-        Self { fallback_warning, ..self }
-    }
-
     pub(super) fn with_options(self, options: JobOptions, terms: JobTerms) -> Self {
         Self { options, terms, ..self }
     }
@@ -117,16 +104,33 @@ impl Session {
         self.escapes_formulas
     }
 
-    /// The peer that answers a statement, or `None` for this process. A statement that reads a pipe
-    /// always runs here, and so does one that reads a copy of it.
+    /// The peer that answers a statement, or `None` for this process.
     fn peer_for(&self, statement: &ScriptStatement) -> Option<&Client> {
-        let client = self.mesh()?;
+        self.mesh().filter(|_| !self.needs_this_process(statement))
+    }
+
+    /// Whether a statement reads a pipe, or reads or changes a copy of one.
+    fn needs_this_process(&self, statement: &ScriptStatement) -> bool {
         let is_here = |table: &String| match self.temporary.contains(table) {
             true => self.temporary.is_local(table),
             false => Pipes::is_pipe(table),
         };
-        (!self.carried.tables_of(statement).iter().any(is_here) && !self.temporary.is_local_write(statement))
-            .then_some(client)
+        self.carried.tables_of(statement).iter().any(is_here) || self.temporary.is_local_write(statement)
+    }
+
+    /// Whether there is a mesh, although its peer may be down.
+    fn has_mesh(&self) -> bool {
+        self.client.is_some() || self.missing_peer.is_some()
+    }
+
+    /// Whether the names of tables are those of a mesh.
+    pub(super) fn means_mesh(&self) -> bool {
+        self.has_mesh() && !self.is_local
+    }
+
+    /// Fails if a peer is meant and does not run.
+    pub(super) fn check_peer(&self) -> Result<(), Failure> {
+        self.missing_peer.clone().filter(|_| !self.is_local).map_or(Ok(()), Err)
     }
 
     /// The peer that the session asks, if any.
@@ -141,10 +145,10 @@ impl Session {
 
     /// Tells the user whether the mesh or this process answers.
     pub(super) fn greeting(&self) -> String {
-        match (self.mesh(), &self.client) {
+        match (self.mesh(), self.has_mesh()) {
             (Some(peer), _) => format!("the mesh answers, by its peer at {}: tables are its objects", peer.address()),
-            (None, Some(_)) => "this process answers: tables are files here, and not the mesh's".into(),
-            (None, None) => "this process answers, as no peer runs: tables are files here".into(),
+            (None, true) => "this process answers: tables are files here, and not the mesh's".into(),
+            (None, false) => "this process answers, as no peer runs: tables are files here".into(),
         }
     }
 
@@ -153,7 +157,7 @@ impl Session {
         let mut tables = statement.tables();
         tables.retain(|table| !self.temporary.contains(table));
         let peer = self.peer_for(statement).map(|client| client.address().to_owned());
-        Origin { tables, peer, has_mesh: self.client.is_some() }
+        Origin { tables, peer, has_mesh: self.has_mesh() }
     }
 
     /// Runs a statement. Its rows go to `sink`, or are discarded if there is none.
@@ -284,12 +288,12 @@ impl Session {
             let what = "a statement that reads a pipe runs in this process, so it cannot be verified";
             return Err(Failure::request(what, "bring the rows into the mesh with: shoal put").into());
         }
-        JobFlags::check_local(&options)?;
-        self.check_local_write(statement)?;
-        self.check_local_read(statement)?;
-        if let Some(warning) = &self.fallback_warning {
-            self.warn_once.call_once(|| say(warning));
+        if self.means_mesh() {
+            self.check_reads_only_pipes(statement)?;
+        } else if self.has_mesh() {
+            check_names_no_mesh(statement)?;
         }
+        JobFlags::check_local(&options)?;
         let start = async || match self.is_single {
             true => Embedded::for_one_query(Arc::clone(&self.pipes) as _).await,
             false => Embedded::with_files(Arc::clone(&self.pipes) as _).await,
@@ -314,27 +318,27 @@ impl Session {
         Ok(job)
     }
 
-    /// Refuses to change local tables unless they are meant: `--local` says so, or there is no mesh to mean.
-    fn check_local_write(&self, statement: &ScriptStatement) -> Result<(), Failure> {
-        if self.is_local || !statement.changes_catalog() || self.temporary.is_local_write(statement) {
-            return Ok(());
+    /// Refuses to use local files for names that mean the mesh's tables.
+    fn check_reads_only_pipes(&self, statement: &ScriptStatement) -> Result<(), Failure> {
+        if !self.needs_this_process(statement) {
+            return self.check_peer();
         }
-        if self.client.is_some() {
+        if statement.changes_catalog() && !self.temporary.is_local_write(statement) {
             let what =
                 "a statement that reads a pipe runs in this process, and would write a folder here, not the mesh";
             return Err(Failure::request(what, "pipe the rows into shoal append or shoal put; or add --local"));
         }
-        self.stopped_peer.clone().map_or(Ok(()), Err)
-    }
-
-    /// Refuses to read local files for a name with `shoal://`, unless there is no mesh to mean.
-    fn check_local_read(&self, statement: &ScriptStatement) -> Result<(), Failure> {
-        if self.client.is_none() && self.stopped_peer.is_none() || !statement.sql.contains("shoal://") {
-            return Ok(());
+        let is_of_mesh = |table: &String| !self.temporary.has_rows_here(table) && !Pipes::is_pipe(table);
+        match self.carried.tables_of(statement).into_iter().find(is_of_mesh) {
+            Some(table) => Err(Failure::request(
+                format!(
+                    "a statement that reads a pipe runs in this process, which cannot read '{}' from the mesh",
+                    shown_url(&table)
+                ),
+                "add --local to read local files and URLs here; for the mesh's tables, store the pipe with shoal put",
+            )),
+            None => Ok(()),
         }
-        let is_written = |name: &String| ['\'', '"'].iter().any(|end| statement.sql.contains(&format!("{name}{end}")));
-        let name = statement.tables().iter().map(|table| format!("shoal://{table}")).find(is_written);
-        name.map_or(Ok(()), |name| Err(mesh_is_not_asked(&name, self.client.is_none())))
     }
 
     async fn submit(
@@ -380,4 +384,14 @@ impl Session {
         };
         Ok(JobOptions { request_id, is_detached: false, ..self.options })
     }
+}
+
+/// Refuses to read local files for a name with `shoal://`.
+fn check_names_no_mesh(statement: &ScriptStatement) -> Result<(), Failure> {
+    if !statement.sql.contains("shoal://") {
+        return Ok(());
+    }
+    let is_written = |name: &String| ['\'', '"'].iter().any(|end| statement.sql.contains(&format!("{name}{end}")));
+    let name = statement.tables().iter().map(|table| format!("shoal://{table}")).find(is_written);
+    name.map_or(Ok(()), |name| Err(mesh_is_not_asked(&name)))
 }

@@ -195,6 +195,12 @@ impl TemporaryTables {
         self.tables().get(&name.to_lowercase()).is_some_and(|rows| rows.on_mesh.is_none())
     }
 
+    /// Whether a name is that of a table whose rows are on this machine, or the path of such rows.
+    pub(super) fn has_rows_here(&self, name: &str) -> bool {
+        self.tables().get(&name.to_lowercase()).is_some_and(|rows| rows.here.is_some())
+            || self.here.get().is_some_and(|here| name.starts_with(&here.path("")))
+    }
+
     /// Whether a statement of [`Self::write`] writes such a table.
     pub(super) fn is_local_write(&self, statement: &ScriptStatement) -> bool {
         self.here.get().is_some_and(|here| statement.sql.contains(&here.path("_").replace('\'', "''")))

@@ -8,7 +8,6 @@ use shoal_cli::home::{ALLOW_REMOTE_VAR, DIR_VAR};
 use shoal_cli::spot_notice::SpotOptions;
 use shoal_cli::units::parse_bytes;
 
-use super::given_invite::INVITE_VAR;
 use super::kept_options::KeptArgs;
 use super::{faces, offer, ports};
 
@@ -23,7 +22,7 @@ use super::{faces, offer, ports};
   shoal up --zone rack-2 --weight 200               twice the usual share of the data
   shoal up --https 0.0.0.0:7443                     also serves other machines: see 'shoal login'
   shoal up --s3 127.0.0.1:9000                      also serves S3: see 'shoal key new'
-  shoal up --allow-exec --local-access owner        also runs programs: see 'shoal run'
+  shoal up --allow-exec                             also runs programs: see 'shoal run'
   shoal up --allow-exec --gpus 2 --label site=lab   for programs that ask for these
   shoal up --allow-remote s3://lake                 also reads and writes that bucket
   shoal up --drain                                  hands its data over before it stops
@@ -34,8 +33,8 @@ use super::{faces, offer, ports};
 
 A peer starts again as it was started: its directory keeps the options, until they are given anew or dropped.
 
-The mesh's secret comes from SHOAL_SECRET, --secret-file, an invite or the data directory, and is drawn at \
-the first start. On a local network peers with the same secret find each other by themselves.
+The mesh's secret comes from --secret-file, --invite, SHOAL_SECRET, SHOAL_INVITE or the data directory, in that \
+order, and is drawn at the first start. On a local network peers with the same secret find each other by themselves.
 
 It outlives its terminal. Ctrl-C ends it, and so does kill.")]
 pub(crate) struct UpArgs {
@@ -67,8 +66,8 @@ pub(crate) struct UpArgs {
 
     /// Join by what 'shoal invite' printed: the line itself, a file that holds it, or - for standard input.
     /// Without a value it is asked for. With --detach the command fails, and changes nothing, unless it joins that mesh.
-    #[arg(long, env = INVITE_VAR, hide_env_values = true, value_name = "INVITE", num_args = 0..=1)]
-    #[arg(default_missing_value = "-")]
+    /// [env: SHOAL_INVITE]
+    #[arg(long, value_name = "INVITE", num_args = 0..=1, default_missing_value = "-")]
     pub(super) invite: Option<String>,
 
     /// Form a new mesh at once, rather than look for one first.
@@ -143,7 +142,7 @@ pub(crate) struct UpArgs {
     pub(super) direct_io: bool,
 
     /// Let everybody who can use the mesh run programs on this machine, as the user who starts the peer: see
-    /// 'shoal run'. That is keys with --exec, and without --local-access owner every account of a peer's machine.
+    /// 'shoal run'. That is keys with --exec, and with --local-access all every account of a peer's machine.
     #[arg(long)]
     pub(super) allow_exec: bool,
 

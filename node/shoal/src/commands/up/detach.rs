@@ -15,7 +15,7 @@ use shoal_cli::stdout;
 use shoal_gateway::Client;
 use shoal_gateway::view::StatusView;
 
-use super::given_invite::{INVITE_VAR, read_invite, without_invite};
+use super::given_invite::without_invite;
 use super::greeting::describe_peer;
 use super::{KeptOptions, UpArgs, founding};
 
@@ -34,7 +34,7 @@ const START_LOG_BYTES_MAX: u64 = 16 << 10;
 /// Starts the peer, and waits until it can be used.
 pub(super) async fn run(args: &UpArgs, options: &KeptOptions) -> Result<(), Failure> {
     // Read the invite here: the background process has no terminal.
-    let invite = args.invite.as_deref().map(read_invite).transpose()?;
+    let invite = args.read_invite()?;
     let home = Home::locate(args.dir.as_deref())?;
     home.create()?;
     let dir = home.dir_option();
@@ -106,7 +106,7 @@ fn spawn(args: &UpArgs, invite: Option<String>, log: &File) -> Result<Child, Fai
     let mut command = Command::new(std::env::current_exe().map_err(fail)?);
     command.args(background_arguments(given, args.invite.as_deref())).arg("--detached");
     if let Some(invite) = invite {
-        command.env(INVITE_VAR, invite);
+        args.pass_invite(&mut command, &invite);
     }
     let log = || log.try_clone().map_err(fail);
     command.stdin(Stdio::null()).stdout(log()?).stderr(log()?).spawn().map_err(fail)

@@ -23,9 +23,9 @@ use super::ports;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Clients")]
 pub(super) struct FaceArgs {
-    /// Who may use the gateway on loopback without a key: 'all' accounts of this machine, or only the 'owner' of the
-    /// peer's process and root.
-    #[arg(long, env = "SHOAL_LOCAL_ACCESS", value_name = "WHO", default_value = "all")]
+    /// Who needs no key on loopback: the 'owner' of the peer's process and root, only clients that send its 'token',
+    /// or 'all' accounts of this machine.
+    #[arg(long, env = "SHOAL_LOCAL_ACCESS", value_name = "WHO", default_value = "owner")]
     pub(super) local_access: LocalAccess,
 
     /// Also serve the HTTP API and the page here, for other machines: with TLS, and only to keys. See 'shoal login'.
@@ -47,7 +47,7 @@ pub(super) struct FaceArgs {
     spark: Option<SocketAddr>,
 
     /// Also serve PostgreSQL's protocol here, usually at port 5432. The database is 'shoal'. User and password are a
-    /// key's name and token; on loopback the user 'shoal' needs none.
+    /// key's name and token; on loopback the peer's own account needs none as the user 'shoal'.
     #[cfg(feature = "postgres")]
     #[arg(long, value_name = "ADDR", value_parser = ports::parse_address)]
     postgres: Option<SocketAddr>,
@@ -83,16 +83,17 @@ type Serve = Box<dyn FnOnce(Listener, &RunningPeer) -> Serving>;
 
 impl FaceArgs {
     /// One row for each face.
-    fn wanted(&self, api: Api) -> Vec<Face> {
+    fn wanted(&self, api: &Api) -> Vec<Face> {
         let own_names: Vec<_> = self.public_host.iter().cloned().chain(parse_host(&host_name())).collect();
         vec![
             Face {
                 name: "https",
                 address: self.https,
                 always_tls: true,
-                serve: Box::new(move |listener, running| {
-                    listener.serve(api.router(running.peer.clone()), Api::limits())
-                }),
+                serve: {
+                    let api = api.clone();
+                    Box::new(move |listener, running| listener.serve(api.router(running.peer.clone()), Api::limits()))
+                },
             },
             Face {
                 name: "s3",
@@ -116,10 +117,7 @@ impl FaceArgs {
                 address: self.spark,
                 always_tls: false,
                 serve: {
-                    let access = match self.local_access {
-                        LocalAccess::All => shoal_spark::LoopbackAccess::All,
-                        LocalAccess::Owner => shoal_spark::LoopbackAccess::Owner,
-                    };
+                    let access = api.loopback_access().clone();
                     Box::new(move |listener, running| {
                         let router =
                             shoal_spark::router(running.peer.clone(), access, running.connector(), running.programs());
@@ -133,9 +131,8 @@ impl FaceArgs {
                 address: self.postgres,
                 always_tls: false,
                 serve: {
-                    let mut options = shoal_postgres::ServerOptions::default();
-                    options.is_owner_only = matches!(self.local_access, LocalAccess::Owner);
-                    Box::new(move |listener, running| shoal_postgres::serve(listener, running.peer.clone(), options))
+                    let access = api.loopback_access().clone();
+                    Box::new(move |listener, running| shoal_postgres::serve(listener, running.peer.clone(), access))
                 },
             },
         ]
@@ -144,8 +141,8 @@ impl FaceArgs {
     /// Opens the sockets and reads the user's certificate, so that mistakes show before the peer starts.
     pub(super) async fn bind(&self) -> Result<BoundFaces, Failure> {
         let (tls, mut faces) = (Tls::default(), Vec::new());
-        let api = Api::new(self.local_access)?;
-        for face in self.wanted(api.clone()) {
+        let api = Api::new(self.local_access);
+        for face in self.wanted(&api) {
             let Some(address) = face.address else { continue };
             let is_tls = face.always_tls || self.tls || !address.ip().is_loopback();
             let listener = Listener::bind(address, is_tls.then(|| tls.clone())).await.map_err(|error| {

@@ -46,7 +46,7 @@ mod tests {
     fn the_greeting_tells_how_to_join_and_not_the_secret_where_it_may_be_kept() {
         let dir = tempfile::tempdir().unwrap();
         let home = Home::locate(Some(dir.path())).unwrap();
-        let secret = home.secret(None, None, false).unwrap();
+        let secret = home.secret(None, false).unwrap();
         let peer = PeerFile {
             pid: 1,
             id: "abcdefghijkl".into(),

@@ -74,6 +74,12 @@ pub(super) struct KeptArgs {
     reset_options: bool,
 }
 
+impl KeptArgs {
+    pub(super) fn forgets(&self, option: &str) -> bool {
+        self.forget.iter().any(|name| name.trim_start_matches('-') == option)
+    }
+}
+
 /// The options of one start that are kept for the next.
 pub(super) struct KeptOptions {
     /// What the directory has, if that is known.
@@ -86,7 +92,13 @@ impl KeptOptions {
     /// Parses a command line that begins with `up`, together with the options that `home` keeps.
     pub(super) fn apply(mut line: Vec<OsString>, home: &Home) -> Result<(UpArgs, Self), Failure> {
         let command = UpArgs::augment_args(Command::new("up"));
-        let (given_args, matches) = parse(&command, &line).map_err(|error| Failure::usage(error, ""))?;
+        let (given_args, _) = parse(&command, &line).map_err(|error| Failure::usage(error, ""))?;
+        // A variable does not bring back an option that is forgotten.
+        let command = command.mut_args(|arg| match arg.get_long().is_some_and(|name| given_args.kept.forgets(name)) {
+            true => arg.env(None),
+            false => arg,
+        });
+        let (_, matches) = parse(&command, &line).map_err(|error| Failure::usage(error, ""))?;
         // A peer of `shoal dev` gets all of its options from that.
         let is_reset = given_args.kept.reset_options || given_args.parent.is_some();
         let mut notes = Vec::new();
@@ -212,16 +224,16 @@ fn forget(kept: &mut Options, name: &str, command: &Command) -> Result<(), Failu
 /// Tells what the last start had and this one lacks. `has_run` means that the user may count on kept options.
 fn warning(stored: Option<&Options>, current: &Options, has_run: bool) -> Option<String> {
     let Some(stored) = stored else {
-        return (has_run && !current.contains_key(LOCAL_ACCESS)).then(|| {
-            "warning: this peer has no kept options yet; if it ran with --local-access owner, --https or others, \
+        return (has_run && current.is_empty()).then(|| {
+            "warning: this peer has no kept options yet; if it ran with --https or others, \
              stop it and give them once more"
                 .to_owned()
         });
     };
     let mut dropped = stored.clone();
     dropped.retain(|name, values| match current.get(name) {
-        Some(now) => name == LOCAL_ACCESS && now[..] != values[..] && values.iter().any(|who| who == "owner"),
-        None => true,
+        Some(now) => name == LOCAL_ACCESS && now != values && now.iter().any(|who| who == "all"),
+        None => name != LOCAL_ACCESS || values.iter().any(|who| who != "owner"),
     });
     (!dropped.is_empty()).then(|| format!("warning: this start drops {}", shown(&dropped)))
 }
@@ -281,11 +293,14 @@ mod tests {
 
         let (args, _, notes) = start(&home, "up --allow-remote --forget allow-exec");
         assert!(!args.allow_exec && args.allow_remote == ["*"] && notes.ends_with("drops --allow-exec"), "{notes}");
-        for line in ["up --local-access all", "up --forget local-access", "up --reset-options"] {
-            start(&home, "up --local-access owner");
+        let (args, _, notes) = start(&home, "up --local-access all");
+        assert_eq!(args.faces.local_access, LocalAccess::All);
+        assert!(notes.ends_with("warning: this start drops --local-access owner"), "{notes}");
+        for line in ["up --forget local-access", "up --reset-options"] {
+            start(&home, "up --local-access all");
             let (args, _, notes) = start(&home, line);
-            assert_eq!(args.faces.local_access, LocalAccess::All, "{line}");
-            assert!(notes.lines().any(|it| it.starts_with("warning") && it.contains("--local-access owner")), "{line}");
+            assert_eq!(args.faces.local_access, LocalAccess::Owner, "{line}");
+            assert!(notes.lines().any(|it| it.starts_with("warning") && it.contains("--local-access all")), "{line}");
         }
         assert_eq!(start(&home, "up").1, "");
         assert!(apply(&home, "up --forget alow-exec").is_err());
@@ -306,7 +321,7 @@ mod tests {
     fn a_peer_whose_options_are_unknown_warns_or_does_not_start() {
         let (_dir, home) = new_home();
         home.identity().unwrap();
-        assert!(start(&home, "up").2.contains("--local-access owner"));
+        assert!(start(&home, "up").2.contains("no kept options yet"));
         assert_eq!(start(&home, "up").2, "");
         for (text, remedy) in [("{\"local-acc", "up --reset-options"), ("{\"later\": []}", "up --forget later")] {
             home.store_options(text.as_bytes()).unwrap();

@@ -1,6 +1,7 @@
 //! The environment by which programs find the peers of `shoal dev`.
 
-use shoal_types::{KeyName, Rights};
+use shoal_gateway::read_token;
+use shoal_types::{KeyName, Rights, SecretText};
 
 use super::own_store;
 use crate::failure::Failure;
@@ -32,8 +33,17 @@ impl Variables {
         // A key of another mesh would be refused.
         let mut variables = Self { set: Vec::new(), unset: vec!["SHOAL_KEY"] };
         variables.add_addresses("SHOAL_PEER", "SHOAL_DEV_PEERS", &mesh.gateways());
-        variables.add_spark(&mesh.urls("spark"));
-        variables.add_postgres(&mesh.urls("postgres"));
+        // Clients of other protocols do not look for a peer's token themselves.
+        let tokens: Vec<_> = mesh.gateways().iter().map(|gateway| read_token(gateway.parse().ok()?)).collect();
+        let with_tokens = |face: &str, parameter: &str| -> Vec<String> {
+            let with_token = |(url, token): (String, &Option<SecretText>)| match token {
+                Some(token) => format!("{url}{parameter}={}", token.reveal()),
+                None => url,
+            };
+            mesh.urls(face).into_iter().zip(&tokens).map(with_token).collect()
+        };
+        variables.add_spark(&with_tokens("spark", "/;x-shoal"));
+        variables.add_postgres(&with_tokens("postgres", "?password"));
         let (s3, webhdfs) = (mesh.urls("s3"), mesh.urls("webhdfs"));
         if s3.is_empty() {
             own_store::forget(&mesh.client(0)?).await?;
@@ -74,17 +84,21 @@ impl Variables {
         }
     }
 
-    /// The same as two lines for a shell. No value needs quotes.
+    /// The same as two lines for a shell.
     pub(super) fn for_shell(&self) -> String {
-        let set: Vec<_> = self.set.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let assign = |(name, value): &(&str, String)| match value.contains([';', '?']) {
+            true => format!("{name}='{value}'"),
+            false => format!("{name}={value}"),
+        };
+        let set: Vec<_> = self.set.iter().map(assign).collect();
         format!("unset {}\nexport {}", self.unset.join(" "), set.join(" "))
     }
 
-    /// Each URL is `postgresql://USER@HOST:PORT/DATABASE`.
+    /// Each URL is `postgresql://USER@HOST:PORT/DATABASE`, with `?password=TOKEN` if the peer has a token.
     fn add_postgres(&mut self, urls: &[String]) {
         let Some((_, first)) = urls.first().and_then(|url| url.split_once("://")) else { return };
-        let parts = first.split(['@', ':', '/']).map(str::to_owned);
-        self.set.extend(["PGUSER", "PGHOST", "PGPORT", "PGDATABASE"].into_iter().zip(parts));
+        let parts = first.split("?password=").flat_map(|part| part.split(['@', ':', '/'])).map(str::to_owned);
+        self.set.extend(["PGUSER", "PGHOST", "PGPORT", "PGDATABASE", "PGPASSWORD"].into_iter().zip(parts));
         self.add_addresses("SHOAL_POSTGRES", "SHOAL_DEV_POSTGRES", urls);
         // These would send a client to another server, or have it insist on TLS or a password.
         self.unset.extend([
