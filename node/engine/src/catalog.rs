@@ -19,6 +19,7 @@ mod narrowed_query;
 mod pg_catalog;
 mod plain_folders;
 mod private_changes;
+mod read_committed;
 pub(crate) mod scratch;
 mod session_view;
 mod view;

@@ -113,7 +113,7 @@ async fn read_committed_sees_no_half_of_a_commit_beside_its_own_changes() {
         mesh.sql_in(&mut writer, sql).await.unwrap();
     }
     let halves = "SELECT id FROM s.b WHERE id = 2 UNION ALL SELECT id FROM s.a WHERE id = 2";
-    assert_eq!(mesh.sql_in(&mut reader, halves).await.unwrap().rows(), 0);
+    assert_eq!(mesh.sql_in(&mut reader, halves).await.unwrap().rows(), 2);
     mesh.sql_in(&mut reader, "COMMIT").await.unwrap();
     assert_eq!(mesh.sql(halves).await.unwrap().rows(), 2);
 }

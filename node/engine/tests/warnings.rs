@@ -1,7 +1,5 @@
 //! A query whose documented result is probably not what its author meant gets a warning, and no other query does.
 
-use shoal_sql::Session;
-
 use super::mesh::Mesh;
 
 const CSV: &str = "id,day,sent,plus,clock,score,zip,name\n\
@@ -88,23 +86,4 @@ async fn times_that_lose_their_meaning_get_a_warning() {
         ("SELECT CAST(sent AS DATE) FROM T", None),
     ])
     .await;
-}
-
-#[tokio::test]
-async fn read_committed_warns_of_the_commits_that_it_misses() {
-    let (mesh, mut session) = (Mesh::new(1), Session::default());
-    for sql in
-        ["CREATE TABLE s.t (id INT)", "BEGIN ISOLATION LEVEL READ COMMITTED", "INSERT INTO s.t VALUES (1)", "FROM s.t"]
-    {
-        assert_eq!(mesh.sql_in(&mut session, sql).await.unwrap().warning(), None, "{sql}");
-    }
-    mesh.lines("INSERT INTO s.t VALUES (2)").await;
-    for (sql, is_warned) in [
-        ("INSERT INTO s.t VALUES (3)", false),
-        ("INSERT INTO s.t SELECT 2 WHERE NOT EXISTS (FROM s.t WHERE id = 2)", true),
-        ("DELETE FROM s.t WHERE id = 2", true),
-        ("FROM s.t", true),
-    ] {
-        assert_eq!(mesh.sql_in(&mut session, sql).await.unwrap().warning().is_some(), is_warned, "{sql}");
-    }
 }

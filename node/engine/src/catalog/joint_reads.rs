@@ -27,9 +27,7 @@ impl Catalog<'_> {
         let since_ms = wall_clock::now_ms() - RECENT_MS;
         let others =
             read.values().filter(|other| other.snapshot.timestamp_ms.max(table.snapshot.timestamp_ms) > since_ms);
-        let mut others: Vec<_> = others.map(|other| (other.log.clone(), version_of(other))).collect();
-        // The tables that a transaction has changed keep their versions at any level of isolation.
-        others.extend(self.pinned_versions(|home| !read.contains_key(home))?);
+        let others = others.map(|other| (other.log.clone(), version_of(other))).collect();
         let table = self.fit(table, others, false).await?;
         Ok(read.entry(home.to_owned()).or_insert(table).clone())
     }
@@ -37,12 +35,12 @@ impl Catalog<'_> {
     /// Returns the table in the version that fits the snapshot of the transaction. The caller holds
     /// [`Catalog::read_tables`] until it has pinned that.
     pub(super) async fn fit_to_snapshot(&self, table: CatalogTable) -> Result<CatalogTable> {
-        self.fit(table, self.pinned_versions(|_| true)?, true).await
+        self.fit(table, self.pinned_versions()?, true).await
     }
 
-    fn pinned_versions(&self, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<(DeltaLog, JointVersion)>> {
+    fn pinned_versions(&self) -> Result<Vec<(DeltaLog, JointVersion)>> {
         let pins = self.with_transaction(|it| it.pins.clone()).unwrap_or_default();
-        let versions = pins.iter().filter(|(home, _)| is_wanted(home)).map(|(home, pin)| {
+        let versions = pins.iter().map(|(home, pin)| {
             let log = self.stored_log(home)?;
             let version = JointVersion::new(&log, &pin.table_id, pin.version);
             Ok((log, version))

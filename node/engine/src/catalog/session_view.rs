@@ -110,7 +110,10 @@ impl<'a> Catalog<'a> {
     pub(crate) async fn entry(&self, folder: &str) -> Result<Option<CatalogEntry>> {
         let Some(home) = self.find_home(folder) else { return Ok(None) };
         match self.is_in_transaction() {
-            true => Box::pin(self.entry_in_transaction(&home)).await,
+            true => {
+                Box::pin(self.follow_commits(&home)).await?;
+                Box::pin(self.entry_in_transaction(&home)).await
+            }
             false => match self.stored_entry(&home).await? {
                 Some(CatalogEntry::Table(table)) => {
                     Ok(Some(CatalogEntry::Table(Box::pin(self.fit_to_statement(&home, table)).await?)))
@@ -160,24 +163,6 @@ impl<'a> Catalog<'a> {
         };
         let snapshot = snapshot.filter(|it| it.metadata.id == pin.table_id).ok_or_else(dropped)?;
         Ok(Some(CatalogTable { log, snapshot }))
-    }
-
-    /// Warns if a statement at READ COMMITTED misses commits to a table because its transaction has changed it.
-    pub(crate) async fn warn_of_missed_commits(&self, home: &str) -> Result<()> {
-        let pin = self.with_transaction(|it| {
-            it.pins.get(home).filter(|_| it.reads_committed && it.changes.entries.contains_key(home)).cloned()
-        });
-        if let Some(pin) = pin.flatten()
-            && let Some(CatalogEntry::Table(latest)) = self.stored_entry(home).await?
-            && latest.snapshot.settled_version() > pin.version
-        {
-            self.warn(format!(
-                "{} is read without what others have committed since this transaction first changed it; \
-                 to see that, COMMIT first",
-                TableName::of_folder(home)
-            ));
-        }
-        Ok(())
     }
 
     /// Adds a warning to the answer of a statement.

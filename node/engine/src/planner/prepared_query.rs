@@ -214,7 +214,6 @@ impl Catalog<'_> {
         };
         match stored {
             Some((CatalogTable { log, snapshot }, files)) => {
-                Box::pin(self.warn_of_missed_commits(log.folder())).await?;
                 delta_table_snapshot(&log, &snapshot, request.reference.clone(), files, self.planning).await
             }
             None => match Box::pin(self.iceberg_table(request)).await? {

@@ -15,7 +15,7 @@ pub struct OpenTransaction {
     /// The value of `now()`, in µs since the epoch.
     pub began_us: i64,
     pub is_read_only: bool,
-    /// Whether each statement takes a new snapshot of the tables that the transaction has not changed.
+    /// Whether each statement takes a new snapshot, to which the transaction's changes are applied.
     pub reads_committed: bool,
     /// The time of its snapshot, once it has read a table.
     pub snapshot_ms: Option<i64>,
