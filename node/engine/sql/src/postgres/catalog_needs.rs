@@ -23,7 +23,7 @@ use crate::unsupported::alias_of;
 use crate::walk::walk;
 
 /// The columns whose values are not known from a listing alone.
-const DETAILED_COLUMNS: [&str; 5] = ["definition", "view_definition", "reltuples", "relpages", "n_live_tup"];
+const DETAILED_COLUMNS: [&str; 4] = ["definition", "view_definition", "reltuples", "n_live_tup"];
 
 /// What a query reads of the catalogue.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -5,9 +5,6 @@ use shoal_sql::{Setting, TEMPORARY_SCHEMA};
 
 use super::{CatalogFacts, Column, Relation, RelationKind, oid_of};
 
-/// PostgreSQL counts sizes in pages.
-const PAGE_BYTES: u64 = 8192;
-
 /// The only row of `pg_am`. Tools would write any other into their CREATE TABLE.
 const DEFAULT_METHOD: u32 = 2;
 
@@ -107,7 +104,6 @@ fn relation_value(relation: &Relation, name: &str) -> Option<String> {
         "relpersistence" => text(if schema == TEMPORARY_SCHEMA { 't' } else { 'p' }),
         "relam" if *kind == RelationKind::Table => text(DEFAULT_METHOD),
         "relnatts" => text(details.columns.len()),
-        "relpages" => text(i32::try_from(details.bytes.div_ceil(PAGE_BYTES)).unwrap_or(i32::MAX)),
         "reltuples" => details.rows.map_or(text(-1), text),
         "n_live_tup" => text(details.rows?),
         "description" => details.comment.clone(),
