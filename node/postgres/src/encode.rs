@@ -11,7 +11,7 @@ use arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, RecordBatch};
 use arrow::buffer::NullBuffer;
 use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DataType, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type, UInt32Type};
-use shoal_sql::postgres::{BARE_NUMERIC, ColumnType, PgType};
+use shoal_sql::postgres::{ColumnType, PgType, is_bare_numeric};
 
 pub(crate) use self::times::{EPOCH_DAYS, EPOCH_US};
 use crate::error::{PgError, Result};
@@ -72,7 +72,7 @@ impl ColumnEncoder {
             (PgType::FLOAT8, true) => primitive::<Float64Type>(values, |it, out| out.extend(it.to_be_bytes()))?,
             (PgType::FLOAT4, false) => primitive::<Float32Type>(values, |it, out| numbers::float(it, 1e6, out))?,
             (PgType::FLOAT8, false) => primitive::<Float64Type>(values, |it, out| numbers::float(it, 1e15, out))?,
-            (PgType::NUMERIC, _) if *values.data_type() == BARE_NUMERIC => match is_binary {
+            (PgType::NUMERIC, _) if is_bare_numeric(values.data_type()) => match is_binary {
                 true => text(values, |it, out| numbers::binary_numeric(numbers::without_zeros(it), out))?,
                 false => text(values, |it, out| out.extend_from_slice(numbers::without_zeros(it).as_bytes()))?,
             },

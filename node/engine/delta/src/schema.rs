@@ -15,8 +15,9 @@ use crate::ColumnMapping;
 /// The key of a column's comment, in Arrow's and in Delta's field metadata.
 pub(crate) const COMMENT: &str = "comment";
 
-/// The field metadata that Arrow's and Delta's schemas share: the comment, and how a text spells dates or numbers.
-const SHARED_METADATA: [&str; 2] = [COMMENT, "shoal.spelling"];
+/// The field metadata that Arrow's and Delta's schemas share: the comment, how a text spells dates or numbers, and
+/// the type that a PostgreSQL client has declared.
+const SHARED_METADATA: [&str; 3] = [COMMENT, "shoal.spelling", "shoal.declared_type"];
 
 /// Further keys of Delta's field metadata.
 pub(crate) const DEFAULT: &str = "CURRENT_DEFAULT";

@@ -18,14 +18,13 @@ use shoal_arrow::error::external;
 use shoal_optimizer::{
     MergedRowsPlanner, analyze, compute_in_zone, expand_samples, hash_sampled_rows, show_in_zone, volatile,
 };
-use shoal_sql::postgres::{CatalogNeeds, SystemRelation};
+use shoal_sql::postgres::{CatalogNeeds, SystemRelation, unmark_strict};
 use shoal_sql::{
     ColumnsByTable, CommaColumn, HiddenColumns, KEEP_SPELLINGS, MacroExpansion, Parameters, ParsedStatement,
-    PythonFunction, QueryPart, RowAction, Session, SessionSettings, SqlDialect, StatementKind, TableAction, TableRef,
-    TargetDefinition, ValueSample, Views, bind_names, bind_pivot_values, bind_session_functions, desugar,
-    has_exact_arithmetic, has_samples, inline_views, make_counts_signed, mark_common_types, mark_decimal_literals,
-    mark_exact_arithmetic, needs_session, parse_table_statement, parse_with, setting_statement_tag, table_refs,
-    unmark_exact_arithmetic,
+    PythonFunction, QueryPart, RowAction, Session, SqlDialect, StatementKind, TableAction, TableRef, TargetDefinition,
+    ValueSample, Views, bind_names, bind_pivot_values, bind_session_functions, desugar, has_exact_arithmetic,
+    has_samples, inline_views, make_counts_signed, mark_common_types, mark_decimal_literals, mark_exact_arithmetic,
+    needs_session, parse_table_statement, parse_with, setting_statement_tag, table_refs, unmark_exact_arithmetic,
 };
 use shoal_tables::spelling::SpelledColumn;
 use shoal_tables::table::{PathReference, ReadOptions};
@@ -145,8 +144,7 @@ impl SqlQuery {
         let is_shown = derivation.part.is_none() && setting_tag.is_none() && !text.ends_with(KEEP_SPELLINGS);
         let mut matches_rows = false;
         let is_postgres = settings.is_some_and(|it| it.dialect == SqlDialect::Postgres);
-        let is_exact = settings.is_some_and(SessionSettings::has_exact_quotients);
-        let mut quotients = if is_exact { Quotients::Shown } else { Quotients::Floats };
+        let mut quotients = if is_postgres { Quotients::Shown } else { Quotients::Floats };
         let ParsedStatement { mut statement, kind } = match &derivation.part {
             None => parse_with(&text, &parameters)?,
             Some(part) => {
@@ -160,6 +158,7 @@ impl SqlQuery {
                         Quotients::Created
                     }
                     (TableAction::CreateTable(_) | TableAction::Insert(_), _) if is_postgres => Quotients::Assigned,
+                    (TableAction::CreateView(_), _) if is_postgres => Quotients::Shown,
                     // Other statements keep their released types. A view gets its types from the query that reads it.
                     _ => Quotients::Floats,
                 };
@@ -261,6 +260,9 @@ impl SqlQuery {
 
     async fn plan_bound(&self, mut statement: Statement, session: &SessionState) -> DfResult<LogicalPlan> {
         let is_aggregate = &|name: &str| session.aggregate_functions().contains_key(name);
+        if self.planner_version < PlannerVersion::CommonTypes {
+            unmark_strict(&mut statement);
+        }
         let mut exact = has_exact_arithmetic(&mut statement).then(|| statement.clone());
         if exact.is_some() {
             unmark_exact_arithmetic(&mut statement);
@@ -297,6 +299,7 @@ impl SqlQuery {
         let merging = merges_rows.then(|| MergedRowsPlanner::session(planning)).transpose()?;
         let plan = merging.as_deref().unwrap_or(planning).statement_to_plan(statement).await?;
         let plan = if merges_rows { MergedRowsPlanner::finish(plan)? } else { plan };
+        let plan = crate::postgres::apply_declared_types(plan)?;
         let plan = volatile::draw_once(if self.has_samples { expand_samples(plan)? } else { plan })?;
         if let Some(references) = session.config().get_extension::<super::OuterReferences>() {
             references.note(&plan)?;

@@ -17,6 +17,7 @@ use shoal_sql::{CATALOG, quoted_text};
 use shoal_types::{Error, ErrorCode};
 
 use super::TIME_TEXT;
+use super::declared_values::parse_uuid;
 use super::numerics::{DIGITS, digits};
 
 const NAMES: [&str; 12] = [
@@ -113,9 +114,7 @@ impl ScalarUDFImpl for TextFunction {
                 }
                 ("pg_type_oid", [Some(name)]) => type_oid(name),
                 ("pg_type_oid", [Some(name), _]) => Some(type_oid(name).ok_or_else(|| malformed(name, "type"))?),
-                ("pg_uuid", [Some(id)]) => {
-                    Some(uuid::Uuid::try_parse(id).map_err(|_| malformed(id, "UUID"))?.to_string())
-                }
+                ("pg_uuid", [Some(id)]) => Some(parse_uuid(id).ok_or_else(|| malformed(id, "UUID"))?.to_string()),
                 ("quote_ident", [Some(name)]) => Some(quote_ident(name)),
                 (name, _) => return exec_err!("{name} takes another number of arguments"),
             });

@@ -10,7 +10,7 @@ use datafusion::functions_aggregate::count::count_udaf;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{AggregateUDF, Expr, WindowFunctionDefinition, cast};
 use shoal_optimizer::{aggregate_function, exact_digits, is_quotient, nearest_double, wide_product, wide_quotient};
-use shoal_sql::postgres::BARE_NUMERIC;
+use shoal_sql::postgres::is_bare_numeric;
 
 use super::functions;
 use super::typed_rewrites::TypeOf;
@@ -84,7 +84,7 @@ pub(super) fn rounded(mut call: ScalarFunction, type_of: TypeOf<'_>) -> Expr {
     {
         // The cast in `round(x::numeric, 12)` must not round first.
         if let Expr::Cast(given) = value
-            && *given.field.data_type() == BARE_NUMERIC
+            && is_bare_numeric(given.field.data_type())
             && type_of(&given.expr).is_string()
         {
             *value = cast(std::mem::take(&mut *given.expr), with_scale(if is_cut { PLACES_MAX } else { places }));

@@ -9,7 +9,7 @@ use arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalMonthDayNanoType}
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use datafusion::common::{Result as DfResult, exec_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
-use shoal_sql::postgres::BARE_NUMERIC;
+use shoal_sql::postgres::is_bare_numeric;
 
 const SECOND_NS: u64 = 1_000_000_000;
 const DAY_NS: i64 = 86_400 * SECOND_NS as i64;
@@ -24,7 +24,7 @@ pub(super) fn differs(of: &DataType) -> bool {
         || of.is_temporal() && *of != DataType::Date32
         || matches!(of, DataType::List(_))
         || is_bytes(of)
-        || *of == BARE_NUMERIC
+        || is_bare_numeric(of)
 }
 
 pub(super) fn is_bytes(of: &DataType) -> bool {
@@ -79,7 +79,7 @@ pub(super) fn texts(values: &dyn Array) -> DfResult<StringViewArray> {
                 moment.strip_suffix(":00").unwrap_or(&moment).to_owned()
             }
             _ if of.is_temporal() => without_zeros(&plain).replace('T', " "),
-            _ if *of == BARE_NUMERIC => without_zeros(&plain),
+            _ if is_bare_numeric(of) => without_zeros(&plain),
             _ if is_bytes(of) => format!("\\x{plain}"),
             _ => plain,
         })

@@ -6,19 +6,20 @@
 //! ```
 
 use arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
-use datafusion::common::{DFSchema, Result as DfResult};
+use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
 use datafusion::functions::encoding::expr_fn::decode;
+use datafusion::functions_nested::expr_fn::array_compact;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 use shoal_arrow::function_names::{JSON_CONTAINS, JSON_DELETE};
 use shoal_optimizer::UTC;
-use shoal_sql::postgres::{BARE_NUMERIC, ColumnType, TypedRewrite};
+use shoal_sql::postgres::{BARE_NUMERIC, ColumnType, StrictRewrite, TypedRewrite, is_bare_numeric};
 use shoal_tables::json::documents;
 
 use super::numerics::{WHOLE_NUMERIC, approximate, average, cast_to_numeric, product, quotient, rounded};
 use super::text_input::{respell_time, type_literals, type_operand};
-use super::{functions, output_text};
+use super::{functions, output_text, strict_rewrites};
 
 /// Tells the type of an expression, or that of NULL if it has none.
 pub(super) type TypeOf<'a> = &'a dyn Fn(&Expr) -> DataType;
@@ -28,6 +29,10 @@ pub(super) struct TypedRewritePlanner;
 
 impl ExprPlanner for TypedRewritePlanner {
     fn plan_binary_op(&self, marked: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
+        if let Some(rewrite) = StrictRewrite::of_operator(&marked.op) {
+            let type_of = |expr: &Expr| expr.get_type(schema).unwrap_or(DataType::Null);
+            return strict_rewrites::plan(rewrite, marked.left, &type_of).map(PlannerResult::Planned);
+        }
         Ok(match TypedRewrite::of_operator(&marked.op) {
             Some(rewrite) => PlannerResult::Planned(plan(rewrite, marked.left, schema)),
             None => PlannerResult::Original(with_interval_parameter(marked, schema)),
@@ -76,10 +81,17 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
         }
         (Text | Output, of, expr) if output_text::differs(&of) => as_text(expr),
         (Output, DataType::Boolean, expr) => as_text(expr),
+        (Concatenated, DataType::List(_), Expr::ScalarFunction(mut call))
+            if call.args.len() == 2 && call.args.iter().any(|side| side.as_literal() == Some(&ScalarValue::Null)) =>
+        {
+            // A bare NULL beside an array is an array, which adds nothing.
+            let at = usize::from(call.args[0].as_literal() == Some(&ScalarValue::Null));
+            call.args.swap_remove(at)
+        }
         (Concatenated, _, Expr::BinaryExpr(mut both)) => {
             for side in [&mut both.left, &mut both.right] {
                 let of = type_of(side);
-                if of.is_floating() || of.is_temporal() || of == BARE_NUMERIC {
+                if of.is_floating() || of.is_temporal() || is_bare_numeric(&of) {
                     **side = as_text(std::mem::take(side.as_mut()));
                 }
             }
@@ -158,6 +170,11 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
         (Contains, _, Expr::BinaryExpr(both)) if [&both.left, &both.right].iter().all(|it| type_of(it).is_string()) => {
             let sides = if both.op == Operator::AtArrow { [both.left, both.right] } else { [both.right, both.left] };
             documents::function(JSON_CONTAINS).call(sides.map(|side| *side).into())
+        }
+        // A NULL is contained in no array.
+        (Contains, _, Expr::ScalarFunction(mut call)) if call.name() == "array_has_all" => {
+            call.args[0] = array_compact(std::mem::take(&mut call.args[0]));
+            Expr::ScalarFunction(call)
         }
         (Comparison, _, mut comparison) => {
             // The planner of times has cast the text beside an interval already.

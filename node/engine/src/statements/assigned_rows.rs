@@ -11,6 +11,7 @@ use shoal_types::Result;
 
 use super::request::{ColumnMapping, StatementRequest};
 use crate::planner::PreparedQuery;
+use crate::postgres::never_rounds;
 
 impl StatementRequest<'_> {
     /// Returns the query that gives the rows for a table. `given` are the columns of `rows`.
@@ -50,7 +51,8 @@ impl StatementRequest<'_> {
         let (mut targets, mut reads_values) = (vec![None; given.fields().len()], false);
         let has_zone = self.catalog.with_session(|session| session.settings.time_zone.is_some()) == Some(true);
         let mut needs_zone = false;
-        for (field, at) in table.fields().iter().zip(&mapping.sources) {
+        // The writer must see the digits of a value that may not be rounded.
+        for (field, at) in table.fields().iter().zip(&mapping.sources).filter(|(field, _)| !never_rounds(field)) {
             let to = field.data_type();
             let is_local = has_zone && at.is_some_and(|at| depends_on_zone(given.field(at).data_type(), to));
             needs_zone |= is_local;

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use arrow::datatypes::{Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{DropEnd, Isolation, TableMetadata, storable_type};
+use shoal_sql::postgres::{BARE_NUMERIC, DeclaredType};
 use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart, SqlDialect, StoredKind};
 use shoal_tables::spelling::{mark_documents, store_spellings};
 use shoal_types::{Error, ErrorCode, JobPlan, Result};
@@ -38,6 +39,11 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
             given.iter().flat_map(|given| given.fields()).map(|field| storable_field(field)).collect::<Result<_>>()?
         }
     };
+    if create.columns.is_none() && is_postgres(request) {
+        for field in fields.iter_mut().filter(|field| *field.data_type() == BARE_NUMERIC) {
+            field.metadata_mut().insert(DeclaredType::KEY.to_owned(), "NUMERIC".to_owned());
+        }
+    }
     let width = fields.len();
     store_spellings(&mut fields, given.as_deref().filter(|_| create.columns.is_none()));
     let schema = Schema::new(fields);
@@ -94,21 +100,17 @@ pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &De
             if columns.is_document(at) {
                 mark_documents(&mut field);
             }
-            if columns.is_uuid(at) {
-                warn_of_uuid(request, field.name());
+            if let Some(name) = columns.declared_type(at).filter(|_| is_postgres(request)) {
+                field.metadata_mut().insert(DeclaredType::KEY.to_owned(), name.clone());
             }
             Ok(field)
         })
         .collect()
 }
 
-/// Tells a client of PostgreSQL that a column behaves otherwise than it would there.
-fn warn_of_uuid(request: &StatementRequest<'_>, name: &str) {
-    let catalog = request.catalog;
-    if catalog.with_session(|session| session.settings.dialect) == Some(SqlDialect::Postgres) {
-        catalog
-            .warn(format!("the uuid column {name} is stored as text, so case matters; write its values in lowercase"));
-    }
+/// Only the PostgreSQL dialect declares types that are narrower than those of Delta.
+fn is_postgres(request: &StatementRequest<'_>) -> bool {
+    request.catalog.with_session(|session| session.settings.dialect) == Some(SqlDialect::Postgres)
 }
 
 pub(super) fn storable_field(field: &Field) -> Result<Field> {

@@ -6,6 +6,7 @@ use arrow::array::StringArray;
 use arrow::datatypes::FieldRef;
 use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{ColumnRules, TableMetadata};
+use shoal_sql::postgres::DeclaredType;
 use shoal_sql::{quoted_name, quoted_text, shown_check, shown_rule};
 use shoal_types::{JobPlan, Result};
 
@@ -27,6 +28,7 @@ fn create_table(name: &str, metadata: &TableMetadata) -> Result<String> {
     let schema = metadata.schema()?;
     let column = |(field, rules): (&FieldRef, ColumnRules)| {
         let sized = rules.length().and(rules.sized_type).map(|sized| sized.to_uppercase());
+        let sized = sized.or_else(|| field.metadata().get(DeclaredType::KEY).cloned());
         let (name, data_type) = (quoted_name(field.name()), sized.unwrap_or_else(|| sql_type_name(field.data_type())));
         let not_null = if field.is_nullable() { "" } else { " NOT NULL" };
         let default = rules.default.map(|text| format!(" DEFAULT {}", shown_rule(&text, &schema)));

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, AsArray, BooleanArray, RecordBatch};
+use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch};
 use arrow::compute::kernels::cmp::not_distinct;
 use arrow::compute::{cast, is_null, or};
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
@@ -11,6 +11,7 @@ use datafusion::common::Result as DfResult;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::{external, planning_error};
 use shoal_delta::TableMetadata;
+use shoal_sql::postgres::DeclaredType;
 use shoal_sql::{RuleExpression, RuleUse, rule_names_column, shown_check, shown_rule};
 use shoal_types::{Error, ErrorCode, Result};
 
@@ -18,6 +19,7 @@ use super::PartitionCondition;
 use super::assign::assign;
 use super::rule_evaluator::{RuleCompiler, RuleEvaluator};
 use super::text_length::{fit_lengths, without_padding};
+use crate::postgres::{check_stored_digits, normalize_column};
 
 /// The rules that one write obeys, in the order in which they apply.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -44,6 +46,8 @@ pub(crate) enum RowRule {
     Trim(usize),
     /// The condition of a `REPLACE WHERE`, which new rows must pass.
     Replaces(PartitionCondition),
+    /// Checks and normalizes the values of a type that a PostgreSQL client has declared.
+    Declared(usize, DeclaredType),
 }
 
 pub(super) struct CompiledRules(Vec<(RowRule, Option<RuleEvaluator>)>);
@@ -51,7 +55,7 @@ pub(super) struct CompiledRules(Vec<(RowRule, Option<RuleEvaluator>)>);
 impl RowRules {
     /// The rules for rows that bring the columns for which `is_given` holds.
     pub(crate) fn of(table: &TableMetadata, is_given: impl Fn(usize) -> bool) -> Result<Self> {
-        let (mut rules, mut generated) = (Vec::new(), Vec::new());
+        let (mut rules, mut generated, schema) = (Vec::new(), Vec::new(), table.schema()?);
         for (at, (column, lengths)) in table.column_rules()?.into_iter().zip(table.text_lengths()?).enumerate() {
             let rules = if column.generation.is_some() { &mut generated } else { &mut rules };
             let trim = column.padded_length().map(|_| RowRule::Trim(at));
@@ -59,6 +63,10 @@ impl RowRules {
             rules.extend(column.generation.map(|text| RowRule::Generation(at, text)));
             rules.extend(trim);
             rules.extend(lengths.iter().any(Option::is_some).then_some(RowRule::Lengths(at, lengths)));
+            rules.extend(DeclaredType::of_field(schema.field(at)).map(|declared| match declared {
+                DeclaredType::Length(length) => RowRule::Lengths(at, vec![Some(length)]),
+                declared => RowRule::Declared(at, declared),
+            }));
         }
         let invariants = table.invariants()?.into_iter().map(|(field, text)| (format!("on {field}"), text));
         let checks = table.checks().into_iter().chain(invariants);
@@ -73,7 +81,9 @@ impl RowRules {
         }
         let schema = all_nullable(columns);
         let mut compiled = Box::pin(self.compile(&schema, 0)).await?;
-        compiled.0.retain(|(rule, _)| matches!(rule, RowRule::Default(..) | RowRule::Lengths(..)));
+        compiled
+            .0
+            .retain(|(rule, _)| matches!(rule, RowRule::Default(..) | RowRule::Lengths(..) | RowRule::Declared(..)));
         let nulls = schema.fields().iter().map(|field| arrow::array::new_null_array(field.data_type(), 1)).collect();
         let row = RecordBatch::try_new(schema, nulls).map_err(Into::into);
         row.and_then(|row| compiled.apply(row)).map(drop).map_err(planning_error)
@@ -107,7 +117,7 @@ impl RowRules {
 impl RowRule {
     /// Whether the rule sets or reads a column.
     pub(crate) fn uses(&self, column: usize, schema: &Schema) -> bool {
-        matches!(self, Self::Default(at, _) | Self::Generation(at, _) | Self::Lengths(at, _) if *at == column)
+        matches!(self, Self::Default(at, _) | Self::Generation(at, _) | Self::Lengths(at, _) | Self::Declared(at, _) if *at == column)
             || matches!(self, Self::Replaces(condition) if condition.names(schema.field(column).name()))
             || self
                 .expression(schema)
@@ -119,7 +129,7 @@ impl RowRule {
             Self::Default(at, text) => Some((text, RuleUse::Default(schema.field(*at).data_type()))),
             Self::Generation(at, text) => Some((text, RuleUse::Generation(schema.field(*at).data_type()))),
             Self::Check { condition, .. } => Some((condition, RuleUse::Check)),
-            Self::Lengths(..) | Self::Trim(_) | Self::Replaces(_) => None,
+            Self::Lengths(..) | Self::Trim(_) | Self::Replaces(_) | Self::Declared(..) => None,
         }
     }
 
@@ -133,6 +143,7 @@ impl RowRule {
             }
             Self::Replaces(_) => "the condition of REPLACE WHERE".into(),
             Self::Lengths(at, _) | Self::Trim(at) => format!("the length of {}", name(at)),
+            Self::Declared(at, _) => format!("the type of {}", name(at)),
         }
     }
 
@@ -155,6 +166,19 @@ impl RowRule {
 }
 
 impl CompiledRules {
+    /// Fails if converting the rows of a query to the table's types would round a value that may not be rounded.
+    pub(super) fn check_given(&self, rows: &RecordBatch, sources: &[Option<usize>], table: &Schema) -> DfResult<()> {
+        let mut given = sources.iter().enumerate().filter_map(|(at, source)| Some((at, rows.column((*source)?))));
+        given.try_for_each(|(at, values)| self.check_digits(values, at, table))
+    }
+
+    fn check_digits(&self, values: &ArrayRef, at: usize, table: &Schema) -> DfResult<()> {
+        match self.0.iter().any(|(rule, _)| *rule == RowRule::Declared(at, DeclaredType::Numeric)) {
+            true => check_stored_digits(values, table.field(at).data_type(), table.field(at).name()),
+            false => Ok(()),
+        }
+    }
+
     /// Takes rows with the table's columns and types.
     pub(super) fn apply(&self, mut rows: RecordBatch) -> DfResult<RecordBatch> {
         let schema = rows.schema();
@@ -162,10 +186,14 @@ impl CompiledRules {
             let computed = evaluator.as_ref().map(|evaluator| evaluator.evaluate(&rows)).transpose()?;
             let (at, values) = match (rule, computed) {
                 (RowRule::Default(at, _) | RowRule::Generation(at, _), Some(values)) => {
+                    self.check_digits(&values, *at, &schema)?;
                     (*at, assign(&values, schema.field(*at).data_type(), schema.field(*at).name()).map_err(external)?)
                 }
                 (RowRule::Lengths(at, lengths), _) => {
                     (*at, fit_lengths(rows.column(*at), lengths, schema.field(*at).name()).map_err(external)?)
+                }
+                (RowRule::Declared(at, declared), _) => {
+                    (*at, normalize_column(rows.column(*at), *declared, schema.field(*at).name())?)
                 }
                 (RowRule::Trim(at), _) => (*at, without_padding(rows.column(*at))),
                 (RowRule::Check { .. }, Some(holds)) => {

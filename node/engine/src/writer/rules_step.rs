@@ -88,7 +88,9 @@ impl RulesStep {
         rules: &CompiledRules,
     ) -> DfResult<Option<Vec<ArrayRef>>> {
         let goes_on = is_among(actions, &[Keep, Insert, Update, Delete]);
-        let mut rows = conform(&filter_record_batch(rows, &goes_on)?, &self.files.sources, columns)?;
+        let given = filter_record_batch(rows, &goes_on)?;
+        rules.check_given(&given, &self.files.sources, columns)?;
+        let mut rows = conform(&given, &self.files.sources, columns)?;
         let actions = filter(actions, &goes_on)?;
         let judged: &[RowAction] =
             if self.judged == JudgedRows::New { &[Insert, Update] } else { &[Keep, Insert, Update] };

@@ -71,7 +71,7 @@ impl Connection {
                 self.begin_implicitly(is_last).await?;
                 let earlier = statement.adaptation.drops_at_commit.then(|| self.session.temporary.clone());
                 let answer = self.command(&statement.sql, &portal.values).await?;
-                for warning in command.warning(&statement.sql.text).into_iter().chain(statement.adaptation.warning) {
+                if let Some(warning) = statement.adaptation.warning {
                     self.wire.replies.warning(state::WARNING, warning);
                 }
                 if let Some(earlier) = earlier {

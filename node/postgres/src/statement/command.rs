@@ -64,18 +64,6 @@ impl Command {
         columns.filter_map(|column| column.as_primitive_opt::<Int64Type>()).flatten().flatten().sum()
     }
 
-    /// Tells of a column that keeps fewer digits than it would in PostgreSQL.
-    pub(crate) fn warning(&self, sql: &str) -> Option<&'static str> {
-        let mut lexer = Lexer::new(sql);
-        while ["CREATE TABLE", "ALTER TABLE"].contains(&self.name.as_str()) {
-            lexer.find(|token| token.is_any(&["NUMERIC", "DECIMAL"]))?;
-            if !lexer.eat("(") {
-                return Some("numeric without a precision is rounded to 10 places; for more, write numeric(38, 18)");
-            }
-        }
-        None
-    }
-
     /// Whether no transaction can hold it.
     pub(crate) fn stands_alone(&self) -> bool {
         let ends = ["VACUUM", "OPTIMIZE", "FSCK", "UNDROP", "SOURCE", "SINK", "MATERIALIZED VIEW"];

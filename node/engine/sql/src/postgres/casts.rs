@@ -12,7 +12,7 @@ use shoal_arrow::function_names::JSON_DOCUMENT;
 use shoal_types::{Error, ErrorCode, Result};
 
 use super::functions::expanded;
-use super::{ColumnType, PgType, TypedRewrite, array_elements};
+use super::{ColumnType, PgType, StrictRewrite, TypedRewrite, array_elements};
 use crate::desugar::as_decimal;
 use crate::table_statement::{cast, text};
 use crate::tree;
@@ -126,10 +126,10 @@ pub(super) fn rewrite(expr: &mut Expr) -> Result<()> {
     if let DataType::Time(Some(6), zone @ (TimezoneInfo::None | TimezoneInfo::WithoutTimeZone)) = data_type {
         *data_type = DataType::Time(None, *zone);
     }
-    if let DataType::Timestamp(digits @ Some(0 | 3), _) = data_type {
-        let rule = if digits.take() == Some(0) { "pg_round_to_second" } else { "pg_round_to_millisecond" };
+    if let DataType::Timestamp(digits @ Some(..6), _) | DataType::Time(digits @ Some(..6), _) = data_type {
+        let digits = tree::number(digits.take().unwrap_or_default());
         rewrite(expr)?;
-        *expr = expanded(rule, &[expr])?;
+        *expr = tree::call("__round_time", [tree::take(expr), digits]);
         return Ok(());
     }
     let Some(to) = type_of(data_type) else { return Ok(()) };
@@ -143,7 +143,10 @@ pub(super) fn rewrite(expr: &mut Expr) -> Result<()> {
         _ if to.is_array => return read_array(value),
         ("regclass" | "regtype" | "regnamespace" | "regproc", _) => *expr = expanded(to.base.name, &[value])?,
         _ if is_unknown || matches!(kind, CastKind::TryCast | CastKind::SafeCast) => return Ok(()),
-        ("jsonb", _) => *expr = tree::call(JSON_DOCUMENT, [tree::take(expr)]),
+        ("jsonb", _) => {
+            StrictRewrite::Jsonb.mark(expr);
+            *expr = tree::call(JSON_DOCUMENT, [tree::take(expr)]);
+        }
         ("uuid", _) => *expr = tree::call("pg_uuid", [tree::take(expr)]),
         ("bytea", Some(Value::SingleQuotedString(bytes))) => {
             if let Some(digits) = bytes.strip_prefix("\\x") {
@@ -169,6 +172,10 @@ pub(super) fn rewrite(expr: &mut Expr) -> Result<()> {
     }
     if let Some(length) = length {
         *expr = tree::call("left", [tree::take(expr), tree::number(length)]);
+        // The trailing spaces of a `char(n)` do not count.
+        if to.base == PgType::BPCHAR {
+            *expr = tree::call("rtrim", [tree::take(expr)]);
+        }
     }
     Ok(())
 }
@@ -205,6 +212,7 @@ pub(super) fn type_number(expr: &mut Expr) {
     }
     match crate::desugar::number_literal(expr) {
         Some(number) if number.parse::<i32>().is_ok() => *expr = cast(tree::take(expr), DataType::Int(None)),
+        Some(number) if number.contains(['e', 'E']) => StrictRewrite::Exponent.mark(expr),
         _ => as_decimal(expr),
     }
 }

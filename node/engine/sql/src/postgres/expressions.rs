@@ -18,7 +18,7 @@ use super::casts::{self, constant_text, literal_text};
 use super::functions::{self, expanded, keyword_function};
 use super::output_names::column_of;
 use super::time_literals::{respell_zone, respelled_time};
-use super::{PgType, SystemRelation, aggregates, patterns};
+use super::{PgType, StrictRewrite, SystemRelation, aggregates, integer_rows, patterns, strict};
 use crate::desugar::{array_of_rows, as_decimal, number_literal, series};
 use crate::session::SessionSettings;
 use crate::table_statement::{cast, text};
@@ -112,7 +112,7 @@ impl TypedRewrite {
 }
 
 pub(super) fn rewrite(query: &mut Query, settings: &SessionSettings) -> Result<()> {
-    walk(query, &mut ExpressionRewriter(settings))
+    walk(query, &mut ExpressionRewriter { settings, roundings: 0 })
 }
 
 pub(super) fn values_of(arguments: &mut [FunctionArg]) -> impl Iterator<Item = &mut Expr> {
@@ -144,7 +144,11 @@ pub(super) fn type_series(arguments: &mut [FunctionArg]) {
     }
 }
 
-struct ExpressionRewriter<'a>(&'a SessionSettings);
+struct ExpressionRewriter<'a> {
+    settings: &'a SessionSettings,
+    /// How many of the expressions around the current one round their result.
+    roundings: usize,
+}
 
 impl VisitorMut for ExpressionRewriter<'_> {
     type Break = Error;
@@ -159,6 +163,9 @@ impl VisitorMut for ExpressionRewriter<'_> {
     }
 
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        for named in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
+            integer_rows::type_values(&mut named.query, &named.alias);
+        }
         if let SetExpr::Values(values) = query.body.as_mut() {
             let is_exact =
                 |value: &Expr| *value == text(None) || number_literal(value).is_some_and(|it| !it.contains(['e', 'E']));
@@ -172,10 +179,17 @@ impl VisitorMut for ExpressionRewriter<'_> {
     }
 
     fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
+        let gives_integers = integer_rows::gives_integers(factor);
+        if let TableFactor::Derived { subquery, alias: Some(alias), .. } = factor {
+            integer_rows::type_values(subquery, alias);
+        }
         if let TableFactor::Table { name, args: Some(call), .. } = factor
             && series(name).is_some()
         {
             type_series(&mut call.args);
+        }
+        if gives_integers {
+            integer_rows::type_function(factor);
         }
         ControlFlow::Continue(())
     }
@@ -189,11 +203,16 @@ impl VisitorMut for ExpressionRewriter<'_> {
         flow(functions::expand_shorthand(expr))?;
         casts::show_name_in_text(expr);
         super::time_literals::respell(expr);
+        self.roundings += usize::from(strict::rounds(expr));
         ControlFlow::Continue(())
     }
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
-        flow(rewrite_one(expr, self.0))
+        self.roundings = self.roundings.saturating_sub(strict::rounds(expr).into());
+        let strict = StrictRewrite::of(expr, self.roundings > 0);
+        flow(rewrite_one(expr, self.settings))?;
+        strict.into_iter().for_each(|rewrite| rewrite.mark(expr));
+        ControlFlow::Continue(())
     }
 }
 
@@ -349,6 +368,9 @@ fn rewrite_operator(expr: &mut Expr) -> Result<()> {
             [left, right].into_iter().for_each(|side| as_decimal(side));
             TypedRewrite::Concatenated.mark(expr);
         }
+        Eq | NotEq if is_uuid(left) && literal_text(right).is_some() => {
+            **right = tree::call("pg_uuid", [tree::take(right)]);
+        }
         Eq | NotEq if constant_text(right) == Some("0") && is_function_of_type(left) => **right = tree::text("-"),
         Eq | NotEq | Lt | LtEq | Gt | GtEq if may_need_type(left) || may_need_type(right) => {
             TypedRewrite::Comparison.mark(expr)
@@ -362,7 +384,7 @@ fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         }
         BinaryOperator::PGOverlap => {
             casts::read_array(right)?;
-            *expr = tree::call("array_has_any", [tree::take(left), tree::take(right)]);
+            *expr = tree::call("array_has_any", [tree::take(left), tree::call("array_compact", [tree::take(right)])]);
         }
         BinaryOperator::PGRegexMatch
         | BinaryOperator::PGRegexIMatch
@@ -371,6 +393,10 @@ fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         _ => {}
     }
     Ok(())
+}
+
+fn is_uuid(expr: &Expr) -> bool {
+    matches!(tree::without_parentheses(expr), Expr::Function(call) if tree::function_name(call) == "pg_uuid")
 }
 
 /// Whether a column is one like `typreceive`, where 0 stands for no function.

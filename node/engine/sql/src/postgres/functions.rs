@@ -11,7 +11,9 @@ use datafusion::sql::sqlparser::tokenizer::Span;
 use shoal_types::{Error, Result};
 
 use super::casts::{constant_text, type_number};
-use super::{SERVER_VERSION, TypedRewrite, aggregates, patterns};
+use super::integer_rows::are_integers;
+use super::padded_names::with_padded_names;
+use super::{SERVER_VERSION, StrictRewrite, TypedRewrite, aggregates, patterns};
 use crate::dialect::ShoalDialect;
 use crate::session::SessionSettings;
 use crate::table_statement::cast;
@@ -105,8 +107,6 @@ const RULES: &[(&str, &str)] = &[
     ("age(a, b)", "pg_age(a::TIMESTAMP(6), b::TIMESTAMP(6))"),
     ("age(t)", "pg_age(current_date::TIMESTAMP(6), t::TIMESTAMP(6))"),
     ("date_trunc(u, t, z)", "date_trunc(u, t::TIMESTAMPTZ AT TIME ZONE z) AT TIME ZONE z"),
-    ("pg_round_to_second(t)", "date_trunc('second', t + INTERVAL '500 milliseconds')"),
-    ("pg_round_to_millisecond(t)", "date_trunc('millisecond', t + INTERVAL '500 microseconds')"),
     ("transaction_timestamp()", "now()"),
     ("date(t)", "t::DATE"),
     ("timezone(z, t)", "t AT TIME ZONE z"),
@@ -184,6 +184,20 @@ pub(super) fn expand_shorthand(expr: &mut Expr) -> Result<()> {
 
 pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
     let Expr::Function(call) = expr else { return Ok(()) };
+    let gives_integers = match (tree::function_name(call).as_str(), &tree::arguments(call)[..]) {
+        ("generate_series", bounds) => are_integers(bounds.iter().copied()),
+        ("unnest", [Expr::Array(array)]) => are_integers(&array.elem),
+        _ => false,
+    };
+    rewrite_call(expr, settings)?;
+    if gives_integers {
+        StrictRewrite::Integer.mark(expr);
+    }
+    Ok(())
+}
+
+fn rewrite_call(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
+    let Expr::Function(call) = expr else { return Ok(()) };
     aggregates::rewrite(call);
     patterns::respell_argument(call);
     if let ("generate_series", FunctionArguments::List(list)) = (tree::function_name(call).as_str(), &mut call.args) {
@@ -193,6 +207,15 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
     let is_plain = call.over.is_none() && call.filter.is_none() && call.within_group.is_empty();
     match (name.as_str(), &arguments[..]) {
         _ if call.name.0.len() > 1 => {}
+        ("to_jsonb", [_]) if is_plain => {
+            *expr = expanded(&name, &arguments)?;
+            StrictRewrite::Jsonb.mark(expr);
+        }
+        ("to_char", [time, pattern]) if let Some(pattern) = constant_text(pattern) => {
+            if let Some(padded) = with_padded_names(time, pattern)? {
+                *expr = padded;
+            }
+        }
         _ if is_plain && MACROS.contains_key(&(name.clone(), arguments.len())) => *expr = expanded(&name, &arguments)?,
         ("version", []) => {
             *expr = tree::text(format!("PostgreSQL {SERVER_VERSION} (Shoal {})", env!("CARGO_PKG_VERSION")));
@@ -219,6 +242,7 @@ pub(super) fn rewrite(expr: &mut Expr, settings: &SessionSettings) -> Result<()>
         }
         ("avg", _) => {
             change_arguments(call, crate::desugar::as_decimal);
+            change_arguments(call, |value| StrictRewrite::Averaged.mark(value));
             TypedRewrite::Exact.mark(expr);
         }
         ("round" | "trunc", _) => {

@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::ast::{Array, Expr, Function, FunctionArguments};
 use regex::Regex;
 use shoal_types::Result;
 
+use super::alternatives::longest_first;
 use super::casts::{constant_text, literal_text, read_array};
 use super::expressions::values_of;
 use super::functions::expanded;
@@ -35,6 +36,7 @@ pub(super) fn respell(pattern: &mut Expr, flags: &str) {
             other => respelled.extend(other),
         }
     }
+    let respelled = longest_first(&respelled).unwrap_or(respelled);
     let is_by_line = flags.contains('m') || pattern.starts_with("(?m");
     *pattern = if has_dot && !is_by_line { format!("(?s){respelled}") } else { respelled };
 }
@@ -42,7 +44,7 @@ pub(super) fn respell(pattern: &mut Expr, flags: &str) {
 /// Respells the pattern in a call of one of PostgreSQL's functions.
 pub(super) fn respell_argument(call: &mut Function) {
     let flags_at = match tree::function_name(call).as_str() {
-        "regexp_like" | "regexp_match" => 2,
+        "regexp_like" | "regexp_match" | "regexp_split_to_array" | "regexp_split_to_table" => 2,
         "regexp_count" | "regexp_replace" => 3,
         "regexp_substr" => 4,
         "regexp_instr" => 5,

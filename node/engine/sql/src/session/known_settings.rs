@@ -54,12 +54,7 @@ const SETTINGS: &[Setting] = &[
     setting(DEFAULT_READ_ONLY, "off", Flag, "Whether new transactions and single statements only read."),
     setting("enable_progress_bar", "off", Flag, "Has no effect. Accepted for scripts of DuckDB."),
     setting("escape_string_warning", "on", Flag, NO_EFFECT),
-    setting(
-        EXACT_QUOTIENTS,
-        "off",
-        Flag,
-        "A Postgres connection gets quotients and averages as numeric, not as floats.",
-    ),
+    setting(EXACT_QUOTIENTS, "off", Flag, "Always on for a Postgres connection: its quotients are numeric."),
     setting("extra_float_digits", "1", Text, "Has no effect: floats are written exactly."),
     setting("idle_in_transaction_session_timeout", "0", Milliseconds, "Has no effect: transactions hold no locks."),
     setting("in_hot_standby", "off", Fixed, "Every peer takes writes."),

@@ -28,16 +28,12 @@ impl SessionSettings {
                 self.search_path.iter().map(|schema| quoted_name(schema)).collect::<Vec<_>>().join(", ")
             }
             (SettingKind::TimeZone, _) => shown_zone(self.time_zone.as_deref(), self.dialect),
+            _ if setting.name == EXACT_QUOTIENTS && self.dialect == SqlDialect::Postgres => "on".to_owned(),
             (_, Some(value)) => value,
             _ if setting.name == ISOLATION => self.get(DEFAULT_ISOLATION)?,
             _ if setting.name == READ_ONLY => self.get(DEFAULT_READ_ONLY)?,
             _ => setting.default.to_owned(),
         })
-    }
-
-    /// Whether an answer has the quotients of decimals as decimals.
-    pub fn has_exact_quotients(&self) -> bool {
-        self.of_client.contains_key(EXACT_QUOTIENTS)
     }
 
     /// Changes a setting. A name with a dot, as in `app.tenant`, is the user's own and takes any text.
@@ -64,6 +60,10 @@ impl SessionSettings {
                 let what = "exact_quotients is only heeded on a Postgres connection";
                 return Err(Error::invalid(what, "cast the quotient to a DECIMAL"));
             }
+            (_, value) if setting.name == EXACT_QUOTIENTS && value == "off" && self.dialect == SqlDialect::Postgres => {
+                let what = "exact_quotients is always on for a Postgres connection";
+                return Err(Error::invalid(what, "to get a float, cast the quotient: (a / b)::float8"));
+            }
             _ if [ISOLATION, READ_ONLY].contains(&setting.name) => {
                 let what = format!("{name} belongs to a transaction");
                 return Err(Error::invalid(what, format!("say SET TRANSACTION after BEGIN, or set default_{name}")));
@@ -86,6 +86,7 @@ impl SessionSettings {
             Some(it) if it.kind == SettingKind::SearchPath && self.dialect == SqlDialect::Postgres => {
                 (it.name, "public")
             }
+            Some(it) if it.name == EXACT_QUOTIENTS => return Ok(()),
             Some(it) => (it.name, it.default),
             None => (name, ""),
         };

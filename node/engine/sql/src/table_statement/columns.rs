@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::declared_rules::{CONSTRAINTS, DeclaredCheck, DeclaredRules};
 use super::parser::{ParseResult, StatementParser, refuse, refuse_unsupported};
 use super::tree::{call, cast, named, select, text};
-use crate::words::is_word;
+use crate::postgres::DeclaredType;
 
 /// How deep structs and maps may nest.
 const DEPTH_MAX: usize = 32;
@@ -22,8 +22,8 @@ pub struct DeclaredColumns {
     names: Vec<Ident>,
     /// For each, an expression of its type. It is planned and never run.
     samples: Vec<Expr>,
-    /// The places of the columns that are declared as `uuid`.
-    uuids: Vec<usize>,
+    /// For each, its type as it is written. That of a struct or a map is empty.
+    written_types: Vec<String>,
 }
 
 impl DeclaredColumns {
@@ -40,8 +40,9 @@ impl DeclaredColumns {
         matches!(self.samples.get(at), Some(Expr::Cast { data_type: DataType::JSONB, .. }))
     }
 
-    pub fn is_uuid(&self, at: usize) -> bool {
-        self.uuids.contains(&at)
+    /// The type of the column at this place, if PostgreSQL allows fewer values in it than a table does.
+    pub fn declared_type(&self, at: usize) -> Option<&String> {
+        self.written_types.get(at).filter(|name| DeclaredType::named(name).is_some())
     }
 
     /// `SELECT CAST(NULL AS type) AS name, …`: types mean what they mean in a query.
@@ -115,10 +116,8 @@ impl StatementParser {
         if columns.names.iter().any(|earlier| earlier.value.eq_ignore_ascii_case(&name.value)) {
             return refuse(format!("the column {name} is declared twice"), "give each column a name of its own");
         }
-        if is_word(&self.inner.peek_token().token, "UUID") {
-            columns.uuids.push(columns.names.len());
-        }
-        let sample = self.sample_of_type(0)?;
+        let (sample, written) = self.sample_of_type(0)?;
+        columns.written_types.push(written);
         columns.rules.push(DeclaredRules::of_type(&sample));
         columns.samples.push(sample);
         columns.names.push(name);
@@ -127,8 +126,8 @@ impl StatementParser {
         Ok(())
     }
 
-    /// Parses a type, and returns an expression that has it. CAST knows neither `STRUCT(…)` nor `MAP(…)`.
-    fn sample_of_type(&mut self, depth: usize) -> ParseResult<Expr> {
+    /// Parses a type, and returns an expression that has it and its name. CAST knows neither `STRUCT(…)` nor `MAP(…)`.
+    fn sample_of_type(&mut self, depth: usize) -> ParseResult<(Expr, String)> {
         if depth > DEPTH_MAX {
             return refuse(format!("a type nests more than {DEPTH_MAX} deep"), "flatten it");
         }
@@ -137,16 +136,18 @@ impl StatementParser {
         let mut sample = if has_parts && self.take("STRUCT") {
             let mut parts = Vec::new();
             while self.inner.consume_token(if parts.is_empty() { &Token::LParen } else { &Token::Comma }) {
-                parts.extend([text(Some(&self.inner.parse_identifier()?.value)), self.sample_of_type(depth + 1)?]);
+                parts.extend([text(Some(&self.inner.parse_identifier()?.value)), self.sample_of_type(depth + 1)?.0]);
             }
             call("named_struct", parts)
         } else if has_parts && self.take("MAP") {
             self.inner.expect_token(&Token::LParen)?;
-            let keys = list(self.sample_of_type(depth + 1)?);
+            let keys = list(self.sample_of_type(depth + 1)?.0);
             self.inner.expect_token(&Token::Comma)?;
-            call("map", vec![keys, list(self.sample_of_type(depth + 1)?)])
+            call("map", vec![keys, list(self.sample_of_type(depth + 1)?.0)])
         } else {
-            return Ok(cast(text(None), self.plain_type()?));
+            let parsed = self.inner.parse_data_type()?;
+            let written = parsed.to_string().to_ascii_uppercase();
+            return Ok((cast(text(None), plain_type(parsed, &written)), written));
         };
         self.inner.expect_token(&Token::RParen)?;
         for _ in depth..DEPTH_MAX {
@@ -154,22 +155,21 @@ impl StatementParser {
                 sample = list(sample);
             }
         }
-        Ok(sample)
+        Ok((sample, String::new()))
     }
+}
 
-    /// Also takes the names that other engines have for our types.
-    fn plain_type(&mut self) -> ParseResult<DataType> {
-        let parsed = self.inner.parse_data_type()?;
-        Ok(match parsed.to_string().to_ascii_uppercase().as_str() {
-            "LONG" => DataType::BigInt(None),
-            "SHORT" => DataType::SmallInt(None),
-            "BYTE" => DataType::TinyInt(None),
-            "BLOB" | "BINARY" | "VARBINARY" => DataType::Bytea,
-            "UUID" | "JSON" => DataType::Varchar(None),
-            // Alone within MAP(…), the word has been taken for a name.
-            "INTERVAL" => DataType::Interval { fields: None, precision: None },
-            "DATETIME" | "TIMESTAMP_NTZ" => DataType::Timestamp(None, TimezoneInfo::None),
-            _ => parsed,
-        })
+/// Also takes the names that other engines have for our types.
+fn plain_type(parsed: DataType, written: &str) -> DataType {
+    match written {
+        "LONG" => DataType::BigInt(None),
+        "SHORT" => DataType::SmallInt(None),
+        "BYTE" => DataType::TinyInt(None),
+        "BLOB" | "BINARY" | "VARBINARY" => DataType::Bytea,
+        "UUID" | "JSON" => DataType::Varchar(None),
+        // Alone within MAP(…), the word has been taken for a name.
+        "INTERVAL" => DataType::Interval { fields: None, precision: None },
+        "DATETIME" | "TIMESTAMP_NTZ" => DataType::Timestamp(None, TimezoneInfo::None),
+        _ => parsed,
     }
 }

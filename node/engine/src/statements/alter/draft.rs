@@ -2,6 +2,7 @@
 
 use arrow::datatypes::{Field, Schema};
 use shoal_delta::{ColumnMapping, Snapshot, TableMetadata};
+use shoal_sql::postgres::DeclaredType;
 use shoal_sql::{ColumnSource, DeclaredRules, RuleExpression, RuleUse, TableChange};
 use shoal_types::{Error, Result};
 
@@ -96,6 +97,12 @@ impl<'a> TableDraft<'a> {
                     (self.metadata, self.rewrites) = (self.metadata.with_column_type(at, typed)?, true);
                     self.may_break_rules = true;
                 }
+                let declared_type = DeclaredType::of_field(typed);
+                if declared_type.is_some() && declared_type != DeclaredType::of_field(schema.field(at)) {
+                    (self.rewrites, self.may_break_rules) = (true, true);
+                }
+                let name = typed.metadata().get(DeclaredType::KEY).cloned();
+                self.metadata = self.metadata.with_column_text(at, DeclaredType::KEY, name)?;
                 self.set_length(at, self.declared_rules[*declared].sized_type.clone())?;
                 "CHANGE COLUMN"
             }

@@ -15,6 +15,7 @@ use shoal_types::{Error, JobPlan, Result};
 use super::draft::TableDraft;
 use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
+use crate::postgres::never_rounds;
 use crate::statements::request::{ColumnMapping, StatementRequest};
 use crate::writer::{JudgedRows, RowRule, RowRules};
 
@@ -32,7 +33,8 @@ pub(super) async fn rewrite(
         let to = field.data_type();
         let has_type = |name| old.field_with_name(name).is_ok_and(|stored| stored.data_type() == to);
         let is_kept = matches!(source, ColumnSource::Stored(name) if has_type(name));
-        (!is_kept && !to.is_nested()).then(|| AssignedColumn { name: field.name().clone(), data_type: to.to_string() })
+        (!is_kept && !to.is_nested() && !never_rounds(field))
+            .then(|| AssignedColumn { name: field.name().clone(), data_type: to.to_string() })
     };
     let sources = without_stale_values(&draft, &old)?;
     let targets = schema.fields().iter().zip(&sources).map(target).collect();
@@ -120,7 +122,7 @@ pub(super) async fn check_defaults(table: &CatalogTable, draft: &TableDraft<'_>)
     };
     let (old, new) = (typed_rules(&table.snapshot.metadata)?, typed_rules(&draft.metadata)?);
     let mut changed = RowRules::of(&draft.metadata, |at| old.contains(&new[at]))?;
-    changed.rules.retain(|rule| matches!(rule, RowRule::Default(..) | RowRule::Lengths(..)));
+    changed.rules.retain(|rule| matches!(rule, RowRule::Default(..) | RowRule::Lengths(..) | RowRule::Declared(..)));
     changed.validate(&*draft.metadata.schema()?).await
 }
 

@@ -36,6 +36,11 @@ pub fn is_document(text: &str) -> bool {
     Document::parse(text).is_ok()
 }
 
+/// Writes a document as PostgreSQL writes a `jsonb`: with sorted, distinct keys and uniform spaces.
+pub fn as_jsonb(text: &str) -> DfResult<String> {
+    Ok(Document::parse(text)?.write(false))
+}
+
 #[derive(Debug, Clone, PartialEq)]
 enum Document {
     /// By the length of the name and then the name, which is PostgreSQL's order.

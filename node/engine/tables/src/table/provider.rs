@@ -16,6 +16,7 @@ use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use shoal_arrow::scan_method;
+use shoal_arrow::schema_codec::decode_schema;
 
 use super::group::{Split, partitions, scan_bytes, stable_partitions};
 use super::parquet::leading_groups::{cutoffs, group_bounds};
@@ -37,6 +38,8 @@ pub struct MeshTable {
     /// The path of the table's reference, and the number of its files that were not opened.
     path: Vec<String>,
     skipped: usize,
+    /// The columns as the log of a Delta table has them, with their metadata.
+    logged: Option<SchemaRef>,
 }
 
 impl MeshTable {
@@ -50,12 +53,18 @@ impl MeshTable {
         } else {
             scan_bytes(total, target)
         };
-        Self { table, target, store, missing: Vec::new(), path: Vec::new(), skipped: 0 }
+        Self { table, target, store, missing: Vec::new(), path: Vec::new(), skipped: 0, logged: None }
     }
 
     /// Notes which of a query's tables this is.
     pub fn opened_from(self, table: &TableSnapshot) -> Self {
-        Self { path: table.reference.path.clone(), skipped: table.skipped.len(), ..self }
+        let logged = table.delta.as_ref().and_then(|delta| decode_schema(&delta.schema).ok());
+        Self { path: table.reference.path.clone(), skipped: table.skipped.len(), logged, ..self }
+    }
+
+    /// Returns the columns of a Delta table with their metadata, which a scan leaves out.
+    pub fn logged_schema(&self) -> Option<&Schema> {
+        self.logged.as_deref()
     }
 
     /// Whether this is that table of the query.
