@@ -116,6 +116,16 @@ async fn tables_with_column_mapping_or_a_feed_are_changed() {
 }
 
 #[tokio::test]
+async fn every_write_obeys_the_types_that_a_postgres_client_declares() {
+    run("declared_types.slt").await;
+}
+
+#[tokio::test]
+async fn read_committed_sees_the_latest_version_with_its_own_changes() {
+    run("read_committed.slt").await;
+}
+
+#[tokio::test]
 async fn files_are_copied_into_tables() {
     run("copy_from.slt").await;
 }
