@@ -245,7 +245,6 @@ fn a_reader_that_has_seen_enough_ends_a_query_quietly() {
             .args(["-c", &script, format])
             .current_dir(dir.path())
             .env("SHOAL_PEER", "")
-            .env("XDG_DATA_HOME", dir.path().join("no peer here"))
             .output()
             .unwrap();
         assert_eq!(String::from_utf8_lossy(&output.stdout), first);
@@ -292,7 +291,6 @@ fn on_a_terminal_statements_are_asked_for_and_remembered() {
         .current_dir(dir.path())
         .env("TERM", "xterm")
         .env("XDG_STATE_HOME", dir.path().join("state"))
-        .env("XDG_DATA_HOME", dir.path().join("no peer here"))
         .env("SHOAL_PEER", "")
         .stdin(std::process::Stdio::piped())
         .stdout(std::process::Stdio::piped())

@@ -233,6 +233,8 @@ pub(crate) fn isolated(program: &str) -> Command {
     command.env("SHOAL_ANSWER_CACHE", "0");
     // Most commands end before a huge page has repaid its zeroing.
     command.env("MIMALLOC_ALLOW_THP", "0");
+    // A peer that the developer has once run would keep commands from using local files.
+    command.env("XDG_DATA_HOME", "/no peer here");
     command.env("XDG_CONFIG_HOME", "/no settings here").env_remove("RUST_LOG");
     command
 }
@@ -247,7 +249,7 @@ pub(crate) fn run(gateway: &str, args: &[&str], input: Option<&[u8]>) -> Output 
 /// Runs the binary with no peer anywhere.
 pub(crate) fn alone(dir: &Path, args: &[&str], input: Option<&[u8]>) -> Output {
     let mut command = isolated(SHOAL);
-    command.args(args).current_dir(dir).env("SHOAL_PEER", "").env("XDG_DATA_HOME", dir.join("no peer here"));
+    command.args(args).current_dir(dir).env("SHOAL_PEER", "");
     feed(command, input)
 }
 

@@ -252,7 +252,7 @@ fn check_examples(is_wanted: impl Fn(&Path) -> bool) -> usize {
         count += 1;
         let mut command = isolated("sh");
         command.arg("run.sh").current_dir(&dir).env("PATH", path.as_ref().unwrap());
-        command.env("SHOAL_PEER", "").env("XDG_DATA_HOME", "/no peer here").stdin(Stdio::null());
+        command.env("SHOAL_PEER", "").stdin(Stdio::null());
         let output = command.output().unwrap();
         assert_eq!(said(&["run"], output), expected, "{}", dir.display());
     }
@@ -307,7 +307,7 @@ fn an_interrupted_job_leaves_no_process_behind() {
         let command = format!("echo $$ >{pid}.tmp; mv {pid}.tmp {pid}; exec sleep 1000");
         let mut run = isolated(SHOAL);
         run.args(["run", "--input", input, "--output", "o/", &command]).current_dir(mesh.dir.path());
-        run.env("SHOAL_PEER", gateway).env("XDG_DATA_HOME", "/no peer here").stdin(Stdio::null());
+        run.env("SHOAL_PEER", gateway).stdin(Stdio::null());
         let mut run = run.spawn().unwrap();
         let pid = wait("the program to begin", || std::fs::read_to_string(&pid).ok());
         assert!(Command::new("kill").args(["-INT", &run.id().to_string()]).status().unwrap().success());

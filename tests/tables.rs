@@ -378,7 +378,7 @@ fn check_warehouse(peer: Option<&Peer>) {
     let path = format!("{}:{}", Path::new(SHOAL).parent().unwrap().display(), std::env::var("PATH").unwrap());
     let mut script = isolated("sh");
     script.arg("run.sh").current_dir(dir.path()).env("PATH", path);
-    script.env("SHOAL_PEER", "").env("XDG_DATA_HOME", dir.path().join("no peer here"));
+    script.env("SHOAL_PEER", "");
     if let Some(peer) = peer {
         peer.ok(&["put", dir.path().join("raw").to_str().unwrap(), "raw/"]);
         script.env("SHOAL_PEER", &peer.gateway);

@@ -80,7 +80,9 @@ def test_any_arrow_library_reads_an_answer_over_http(local_mesh: LocalMesh) -> N
     assert json.load(refused.value)["error"]["kind"] == "invalid"
 
 
-def test_the_peer_of_this_machine_is_found_and_missed_once_it_is_gone(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_peer_of_this_machine_is_found_and_missed_once_it_is_gone(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("SHOAL_DIR", str(folder / "data"))
     with pytest.raises(shoal.Error, match="no peer has run"):
         shoal.connect()

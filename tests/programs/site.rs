@@ -63,7 +63,7 @@ impl Site {
 
     pub(super) fn shoal(&self, args: &[&str]) -> Output {
         let mut command = isolated(SHOAL);
-        command.args(args).current_dir(self.dir.path()).env("XDG_DATA_HOME", self.path("no peer here"));
+        command.args(args).current_dir(self.dir.path());
         command.env("SHOAL_PEER", self.mesh.as_ref().map_or("", |mesh| &mesh.peers[0].gateway));
         feed(command, None)
     }
