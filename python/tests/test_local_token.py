@@ -5,9 +5,10 @@ from __future__ import annotations
 import sys
 
 import pytest
-from conftest import PATIENCE_SECONDS, LocalMesh
 
 import shoal
+
+from .conftest import PATIENCE_SECONDS, LocalMesh
 
 
 def test_clients_and_nested_calls_send_the_token(monkeypatch: pytest.MonkeyPatch) -> None:
