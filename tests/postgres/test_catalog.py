@@ -153,19 +153,44 @@ def test_what_has_less_effect_than_in_postgres_gives_a_warning(db: Any) -> None:
     db.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
     db.execute("CREATE TEMP TABLE tuned (a numeric); ALTER TABLE tuned ADD b numeric(5)")
     db.execute('CREATE INDEX IF NOT EXISTS "on" ON pg_temp.tuned USING btree (a); ANALYZE tuned')
-    for words, warning in zip(["10 places", "no index", "nothing to analyze"], warnings, strict=True):
+    for words, warning in zip(["no index", "nothing to analyze"], warnings, strict=True):
         assert words in warning
 
 
-def test_a_query_that_misses_a_commit_gives_a_warning(db: Any, mesh: Server) -> None:
-    warnings: list[str] = []
-    db.execute("CREATE TABLE missed (a int)")
-    db.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+def test_a_query_sees_other_commits_beside_its_own_changes(db: Any, mesh: Server) -> None:
+    db.execute("CREATE TABLE followed (a int)")
     with db.transaction():
-        db.execute("INSERT INTO missed VALUES (1)")
-        mesh.run("sql", "INSERT INTO public.missed VALUES (2)")
-        assert db.execute("SELECT count(*) FROM missed").fetchall() == [(1,)]
-    assert len(warnings) == 1 and "COMMIT first" in warnings[0]
+        db.execute("INSERT INTO followed VALUES (1)")
+        mesh.run("sql", "INSERT INTO public.followed VALUES (2)")
+        assert db.execute("SELECT count(*) FROM followed").fetchall() == [(2,)]
+
+
+def test_declared_types_hold_the_same_values_after_copy_and_parameters(compare: Compare) -> None:
+    key = "7F3C9A1E52BD4C6F9E0A1B2C3D4E5F60"
+
+    def ask(server: Server) -> object:
+        with server.connect() as db:
+            db.execute("CREATE TEMP TABLE declared (id uuid, doc jsonb, seen timestamptz(1), rate numeric)")
+            row = (key, '{"b":1,"a":[2]}', "2026-01-01 10:00:00.77+02", "0.25")
+            with db.cursor().copy("COPY declared FROM STDIN") as copy:
+                copy.write_row(row)
+            db.execute("INSERT INTO declared VALUES (%s, %s, %s, %s)", row)
+            query = "SELECT id::text, doc::text, seen, rate FROM declared WHERE id = %s AND id = ANY(%s)"
+            return db.execute(query, [key, [key]]).fetchall()
+
+    compare(ask)
+
+
+def test_floats_fail_where_they_do_in_postgres(db: Any, oracle: Server) -> None:
+    with oracle.connect() as theirs:
+        for value in "x / 0", "ln(x - 1)", "log(1, 8)", "acos(x + 1)", "exp(x * 1000)", "x * 1e308 * 10", "(-x) ^ 0.5":
+            for side in db, theirs:
+                with pytest.raises(psycopg.DataError):
+                    side.execute(f"SELECT {value} FROM (SELECT 1::float8 AS x) t")
+
+
+def test_a_table_has_no_pages_for_duckdb_to_scan_by(compare: Compare, db: Any) -> None:
+    assert db.execute("SELECT relpages FROM pg_class WHERE relname = 'works'").fetchall() == [(0,)]
 
 
 def test_sqlalchemy_reflects_the_same(compare: Compare) -> None:

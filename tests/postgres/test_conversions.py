@@ -166,8 +166,10 @@ def test_money_and_documents_are_those_of_postgresql(db: Any, oracle: Server) ->
             assert outcome(db.execute(query)) == outcome(theirs.execute(query)), query
 
 
-def test_a_quotient_is_a_float_unless_the_session_asks(db: Any) -> None:
+def test_a_quotient_is_numeric_whatever_the_session_sets(db: Any) -> None:
     query = "SELECT 1.0 / 8, avg(x) FROM (VALUES (0.1), (0.2)) v (x)"
-    assert [type(it).__name__ for it in db.execute(query).fetchone()] == ["float", "float"]
+    assert [type(it).__name__ for it in db.execute(query).fetchone()] == ["Decimal", "Decimal"]
+    with pytest.raises(psycopg.Error, match="always on"):
+        db.execute("SET exact_quotients = off")
     db.execute("SET exact_quotients = on")
     assert [str(it.normalize()) for it in db.execute(query).fetchone()] == ["0.125", "0.15"]

@@ -31,8 +31,15 @@ SELECT round(2.01 / 2, 2), (2.01 / 2)::numeric(5, 2), trunc(0.58 / 2, 2), round(
 SELECT weight::numeric, weight::numeric::text, weight::real::numeric || '', round((weight / 3)::numeric, 12), concat(1.50) FROM museum.works ORDER BY id
 SELECT round(avg(id), 2), percentile_cont(0.125) WITHIN GROUP (ORDER BY price), mode() WITHIN GROUP (ORDER BY id % 2), sum(bought::date - DATE '2026-01-01') / 5 FROM museum.works
 SELECT CASE WHEN id > 1 THEN id ELSE '10' END, id + '1', price * '1.5', coalesce(is_shown, 'f'), price ISNULL, (title, price) IS NULL, (title, price) IS NOT NULL FROM museum.works ORDER BY 1
+SELECT round(2.5::float8), (-3.5)::real::int, round(2500 / 1e3)::int, round(extract(epoch FROM INTERVAL '150 seconds') / 60)::int, 16777216::real + 1, 0.1::real * 0.1::real, 1e3, 'NaN'::float8 / 2
+SELECT id FROM museum.works WHERE weight <> 2 AND 1 / (weight - 2) < 0 AND ln(2 - weight) > 0
+SELECT (SELECT sum(x) / 2 FROM (VALUES (1), (2)) t (x)), (SELECT sum(x) / 2 FROM generate_series(1, 2) x), (SELECT sum(x) / 2 FROM unnest(ARRAY[1, 2]) x), (SELECT sum(x) / 2 FROM (SELECT generate_series(1, 2) AS x) t)
+WITH v (x) AS (VALUES (9007199254740993), (9007199254740993)) SELECT avg(x)::bigint FROM v
+SELECT 3.7e-11::float8::numeric, (1 / 3::float8)::numeric, round((1e-9 / 3::float8)::numeric * 1000000000, 3), round('0.123456789012345'::text::numeric, 2)
 
 -- Texts
+SELECT substring('abc' FROM 'a|ab'), regexp_replace('https://a|', '(?:http|https)|[|]', ''), regexp_match('a 1.5', '(a) (\d+|\d+\.\d+)'), 'a '::char(5) = 'a', to_char(DATE '2026-05-01', 'DD Month "Day" FMDay DAY')
+SELECT '{"b":1,"a":{"c":[1,2]}}'::jsonb, '{"b":1,  "a":2}'::json, jsonb_build_object('b', 1, 'a', 2), '{a0ee-bc99-9c0b-4ef8-bb6d-6bb9-bd38-0a11}'::uuid = 'A0EEBC999C0B4EF8BB6D6BB9BD380A11'
 SELECT $$it's$$, $x$a$$b$x$, E'a\tb\\', 'a\tb', U&'\00e9', 'abcdef'::varchar(3), 'ab'::char, 'ab'::name, '\x00ff'::bytea
 SELECT 'abc' ~ 'b', 'abc' !~* 'B', 'abc' OPERATOR(pg_catalog.~) '^a' COLLATE pg_catalog.default, 'a' < 'B' COLLATE "C"
 SELECT bought::text, weight::text, tags::text, is_shown::text, title || bought || weight, concat(is_shown, bought) FROM museum.works ORDER BY id
@@ -59,8 +66,10 @@ SELECT t::interval, '90'::interval FROM (VALUES ('90'), ('1 month - 1 day'), ('2
 SELECT bought > '2026-01-02 04:00+02', bought BETWEEN '2026-01-02 04:00+02' AND '2027-01-01', bought IN ('2026-02-01 00:00-03'), bought + '1 day', bought - '2026-01-01' > '30:00:00', bought::date - '2026-01-01' FROM museum.works ORDER BY id
 SELECT (bought AT TIME ZONE 'asia/tokyo')::date, timezone('PST', bought)::text, bought::date AT TIME ZONE '+02:00', '2026-07-01 10:00' AT TIME ZONE 'CET', bought AT TIME ZONE 'utc' AT TIME ZONE '-3' FROM museum.works ORDER BY id
 SELECT bought::timestamp(0), date_trunc('month', bought::date), date_trunc('day', bought, 'America/Denver'), age(bought, '2000-02-29 12:00:00'), age(DATE '2025-03-31', bought), make_interval(1, days => id, mins => 5) FROM museum.works ORDER BY id
+SELECT '2026-01-01 10:00:00.77'::timestamp(1), '1999-01-01 10:00:00.5'::timestamptz(0), '10:00:00.7777'::time(3), extract(epoch FROM TIMESTAMP '2026-01-01 00:00:00.5')
 
 -- Arrays and sets
+SELECT tags[-1], tags[id - 2], tags[-1:1], tags[2:-1], ARRAY[1] || NULL, ARRAY[1, NULL] @> ARRAY[NULL::int], ARRAY[NULL::int] && ARRAY[NULL::int] FROM museum.works ORDER BY id
 SELECT '{a,"b c",NULL}'::text[], '{1,2}'::int[], '{}'::int[], 2 = ANY('{1,2}'), 3 <> ALL('{1,NULL}'), 1 = ANY('{}')
 SELECT array_length(tags, 1), array_lower(tags, 1), cardinality(tags), tags = '{}', tags @> '{oil}', 'oil' = ANY(tags) FROM museum.works ORDER BY id
 SELECT array_remove(ARRAY[1, 2, 1], 1), array_remove(ARRAY[1, NULL], NULL), array_replace(ARRAY[1, 1], 1, 2), '{"a": [5]}'::json #>> '{a,0}'
