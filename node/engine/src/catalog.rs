@@ -25,7 +25,7 @@ mod session_view;
 mod view;
 mod view_binding;
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -64,8 +64,6 @@ pub(crate) struct Catalog<'a> {
     /// The statement changes it as it is planned.
     session: Option<Mutex<Session>>,
     planned_entries: Mutex<Vec<private_changes::PlannedEntry>>,
-    /// The warnings for the client of a session.
-    warnings: Mutex<BTreeSet<String>>,
 }
 
 #[derive(Clone)]
@@ -118,7 +116,6 @@ impl<'a> Catalog<'a> {
             checked_views,
             session: None,
             planned_entries,
-            warnings: Mutex::default(),
         }
     }
 

@@ -13,7 +13,6 @@ mod exact_arithmetic;
 mod functions;
 mod iceberg_options;
 mod outer_references;
-mod plan_warnings;
 mod registry;
 mod sql;
 mod table_options;
@@ -28,14 +27,12 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_database::DatabaseWrite;
 use shoal_sql::{QueryPart, TargetDefinition};
-use shoal_tables::spelling::SpelledColumn;
 use shoal_types::{QuerySource, Result};
 
 pub use self::functions::FrontEndFunctions;
 pub(crate) use self::functions::FunctionTables;
 pub(crate) use self::iceberg_options::IcebergOptions;
 pub(crate) use self::outer_references::OuterReferences;
-pub(crate) use self::plan_warnings::PlanWarnings;
 pub(crate) use self::registry::FrontEnds;
 pub(crate) use self::sql::{QueryDerivation, SqlQuery};
 pub use self::table_options::{ChangeShape, TableOptions};
@@ -66,6 +63,16 @@ pub trait FrontEnd: Send + Sync {
     }
 }
 
+/// What becomes of the rows of a query.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RowUse {
+    /// They make the columns of a table or of a materialized view.
+    NewColumns,
+    /// A client keeps them as a temporary table of its script.
+    TemporaryTable,
+    Other,
+}
+
 /// A query whose tables are named and not yet opened.
 #[async_trait]
 pub trait ParsedQuery: Send + Sync {
@@ -91,22 +98,22 @@ pub trait ParsedQuery: Send + Sync {
     /// what a cast or a subquery means.
     async fn logical_plan(&self, session: &SessionState) -> DfResult<LogicalPlan>;
 
-    /// Whether a text column has the meaning that its reader found. Else it is text like any other.
-    fn heeds(&self, column: &SpelledColumn) -> bool {
-        !column.is_plain() && !column.is_stored
+    /// Returns what becomes of its rows, as far as that limits their columns.
+    fn row_use(&self) -> RowUse {
+        RowUse::Other
     }
 
-    /// Whether strings that spell one date in a local way are one key, however the query uses their column.
-    fn merges_equal_dates(&self) -> bool {
+    /// Whether its language has the type `jsonb`.
+    fn has_documents(&self) -> bool {
         false
     }
 
-    /// Whether its values meet by Shoal's table of conversions, and its answer tells the spellings of its columns.
-    fn converts_types(&self) -> bool {
+    /// Whether it must store each value of the files of this name unchanged, or fail.
+    fn loads_exactly(&self, _files: &str) -> bool {
         false
     }
 
-    /// Completes the plan, once the engine has settled how it reads the text columns of files.
+    /// Completes the plan, once the engine has checked how it uses the text columns of files.
     fn finish(&self, plan: LogicalPlan, _: &SessionState) -> DfResult<LogicalPlan> {
         Ok(plan)
     }

@@ -68,8 +68,8 @@ mod writer;
 pub use config::EngineConfig;
 pub use engine::Engine;
 pub use front_end::{
-    FileChooser, FrontEnd, FrontEndFunctions, ParsedQuery, QueryEvaluator, TableRequest, WriteCodec, WriteFormat,
-    WriteMode, WriteRequest, declared_schema, table_files,
+    FileChooser, FrontEnd, FrontEndFunctions, ParsedQuery, QueryEvaluator, RowUse, TableRequest, WriteCodec,
+    WriteFormat, WriteMode, WriteRequest, declared_schema, table_files,
 };
 pub use kept_rows::{KeptId, KeptRows};
 pub use planner::stored_csv_options;

@@ -79,7 +79,6 @@ use shoal_arrow::error::planning_error;
 use shoal_arrow::walk::Walk;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::ByteSource;
-use shoal_tables::spelling::SPELLINGS_KEY;
 use shoal_types::{Error, FragmentId, JobPlan, ProgramNeeds, Result};
 
 pub use arrange::Arrangement;
@@ -89,9 +88,7 @@ pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled
 pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use context::PlannedJob;
 pub(crate) use delta_table::FileSelection;
-pub(crate) use fragment::{
-    Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment, with_answer_metadata, with_warnings,
-};
+pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment, with_answer_metadata};
 pub(crate) use logical_plan::TableOpener;
 pub use long_chains::{is_deep_expression, split_deep_projections};
 pub(crate) use oversized_broadcasts::PlanIdentity;
@@ -112,20 +109,10 @@ use self::partition_counts::{query_partitions, shuffle_partitions};
 use self::physical_rules::finish_physical_plan;
 use self::reuse_stages::ReusedStages;
 use self::stage_draft::StageDraft;
-use self::text_columns::OutputSpellings;
-use crate::front_end::PlanWarnings;
 use crate::session::set_broadcast_by_estimate;
 
 /// Workers take no longer fragment.
 const FRAGMENT_BYTES_MAX: usize = 128 << 20;
-
-/// What a job needs of its logical plan, whether it has stages or one task.
-#[derive(Default)]
-struct PlanFindings {
-    pipes: BTreeSet<ProgramNeeds>,
-    answer_spellings: Option<String>,
-    warnings: BTreeSet<String>,
-}
 
 impl Planner {
     /// Plans a query, or returns its cached plan if its tables have not changed.
@@ -179,17 +166,13 @@ impl Planner {
         sink: Sink,
     ) -> Result<PlannedJob> {
         let identity = key.map(|key| PlanIdentity::new(&query.source, key));
-        let mut found = PlanFindings::default();
-        let mut planned =
-            match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink, &mut found)).await {
+        let mut pipes = BTreeSet::new();
+        let planned =
+            match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink, &mut pipes)).await {
                 Ok(planned) => planned,
                 Err(Fallback::Failed(error)) => return Err(error),
-                Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink, found.pipes)?,
+                Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink, pipes)?,
             };
-        if let Some(spellings) = found.answer_spellings {
-            planned.job = with_answer_metadata(planned.job, SPELLINGS_KEY, spellings)?;
-        }
-        planned.job = with_warnings(planned.job, found.warnings)?;
         if planned.job.stages.iter().any(|stage| stage.fragment.len() > FRAGMENT_BYTES_MAX) {
             let what = format!("a stage's plan has more than {} MiB", FRAGMENT_BYTES_MAX >> 20);
             return Err(Error::invalid(what, "rows that come with a query are part of it: put them into a file"));
@@ -197,7 +180,7 @@ impl Planner {
         Ok(planned)
     }
 
-    /// Sets `found` also if the plan cannot be cut.
+    /// Sets `pipes` also if the plan cannot be cut.
     async fn plan_stages(
         &self,
         query: &PreparedQuery,
@@ -205,15 +188,13 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
         sink: &Sink,
-        found: &mut PlanFindings,
+        pipes: &mut BTreeSet<ProgramNeeds>,
     ) -> Result<PlannedJob, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (mut state, store, logical) = self.logical_plan(query, source, None).await?;
         check_cancelled()?;
-        found.pipes = pipe::needs_of_pipes(&logical).map_err(planning_error)?;
-        found.answer_spellings = OutputSpellings::of(&state).filter(|_| matches!(sink, Sink::Answer));
-        found.warnings = PlanWarnings::of(&state);
-        let has_pipes = !found.pipes.is_empty();
+        *pipes = pipe::needs_of_pipes(&logical).map_err(planning_error)?;
+        let has_pipes = !pipes.is_empty();
         if has_pipes {
             // Describing a query submits no job, and may yet run a part of it.
             planning.caller().check_exec()?;

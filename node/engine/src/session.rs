@@ -192,7 +192,7 @@ pub(crate) fn task_context(settings: SessionConfig, env: Arc<RuntimeEnv>) -> Tas
 fn register_functions(state: &mut SessionState) {
     shoal_optimizer::register(state);
     crate::postgres::register(state);
-    let of_writers = [assign_function(), single_match_function(), z_order_function()];
+    let of_writers = [assign_function(), crate::writer::load_function(), single_match_function(), z_order_function()];
     for function in shoal_tables::functions().chain(of_writers).chain(text_cast_functions()) {
         // Registering fails only where functions cannot be registered at all.
         let _ = state.register_udf(function);

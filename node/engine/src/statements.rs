@@ -37,6 +37,7 @@ mod requested_definition;
 mod requested_replacement;
 mod requested_write;
 mod restore;
+mod retype;
 mod rules;
 mod same_choice;
 mod same_inputs;
@@ -44,7 +45,7 @@ mod schema_evolution;
 mod show_create;
 mod show_tables;
 mod split_merge;
-mod stored_spellings;
+mod stored_formats;
 mod stored_types;
 mod summarize;
 mod table_statement;
@@ -62,7 +63,7 @@ use shoal_types::{JobPlan, QuerySource, Result};
 use crate::catalog::Catalog;
 use crate::front_end::SqlQuery;
 use crate::kept_rows::{self, KeepStep};
-use crate::planner::{Planner, Sink, with_warnings};
+use crate::planner::{Planner, Sink};
 
 pub use catalog_change::{CatalogChange, catalog_folder, schema_drop_check};
 pub(crate) use delivery::{MissingTable, plan_delivery};
@@ -88,8 +89,7 @@ pub(crate) async fn plan_source(
     }
     let catalog = Catalog::new(planner, planning);
     if SqlQuery::FRONT_ENDS.contains(&source.front_end.as_str()) {
-        let job = plan_statement(&catalog, &source, task_memory_bytes).await?;
-        return with_warnings(job, catalog.take_warnings());
+        return plan_statement(&catalog, &source, task_memory_bytes).await;
     }
     if source.front_end == CatalogChange::FRONT_END {
         return catalog_change::plan_catalog_change(&catalog, &source).await;

@@ -78,10 +78,6 @@ impl Answer {
         String::from_utf8(text).unwrap().lines().map(str::to_owned).collect()
     }
 
-    pub(super) fn warning(&self) -> Option<&str> {
-        self.schema.metadata().get(Session::WARNING_KEY).map(String::as_str)
-    }
-
     /// Whether it ran in one task only because it could not be cut.
     pub(super) fn is_whole(&self) -> bool {
         self.plan.stages.len() == 1 && self.plan.stages[0].title == "the whole query"

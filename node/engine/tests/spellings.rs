@@ -38,15 +38,92 @@ async fn dates_in_any_spelling_give_the_answers_of_iso_dates() {
 }
 
 #[tokio::test]
-async fn dates_stay_as_written_where_they_are_used_as_text() {
-    for (sql, wanted) in [
-        ("SELECT day FROM 'b/t.csv' WHERE day = '02/21/2025'", &["02/21/2025"][..]),
-        ("SELECT max(strptime(day, '%m/%d/%Y')) FROM 'b/t.csv'", &["2025-03-04T00:00:00"]),
-        ("SELECT day FROM 'b/t.csv' WHERE day LIKE '%0%' ORDER BY day", &["11/30/2024", "02/21/2025", "03/04/2025"]),
-        ("SELECT max(day) FROM 'b/t.csv' WHERE substr(day, 1, 1) < '2'", &["2025-03-04"]),
-        ("SELECT id FROM 'b/t.csv' WHERE day < '01/01/2025'", &["2"]),
+async fn a_typed_column_is_no_text_unless_it_is_cast() {
+    let file = "id,day,n,clock\n1,02/21/2025,NA,9:05\n2,11/30/2024,7,13:00\n";
+    for text_use in [
+        "left(day, 2)",
+        "substr(day, 1, 2)",
+        "length(n)",
+        "replace(n, ',', '')",
+        "split_part(clock, ':', 1)",
+        "day || ' ' || clock",
+        "concat(day, '!')",
+        "day LIKE '02/%'",
+        "regexp_matches(day, '^0')",
+        "string_agg(day, ',')",
+        "day = '02/21/2025'",
+        "nullif(n, 'NA')",
+        "(SELECT upper(d) FROM (SELECT max(day) AS d FROM 'b/t.csv'))",
     ] {
-        check(&[("b/t.csv", AMERICAN)], sql, wanted).await;
+        let said = refused(file, &format!("SELECT {text_use} FROM 'b/t.csv'")).await;
+        assert!(said.contains("uses it as text") && said.contains("types => {"), "{text_use}: {said}");
+    }
+    let said = refused(file, "SELECT id FROM 'b/t.csv' WHERE left(day, 2) = '02'").await;
+    assert!(said.contains("uses it as text"), "{said}");
+    for (sql, wanted) in [
+        ("SELECT left(CAST(day AS VARCHAR), 4), day FROM 'b/t.csv' WHERE id = 1", "2025,2025-02-21"),
+        (
+            "SELECT max(strptime(day, '%m/%d/%Y')), max(to_date(day, 'MM/DD/YYYY')) FROM 'b/t.csv'",
+            "2025-02-21T00:00:00,2025-02-21",
+        ),
+        ("SELECT left(day, 2) FROM read_csv('b/t.csv', types => {'day': 'VARCHAR'}) WHERE id = 1", "02"),
+        ("SELECT max(n) FROM read_csv('b/t.csv', all_varchar => true)", "NA"),
+        ("SELECT max(day) || '' FROM read_csv('b/t.csv', real_types => true)", "2025-02-21"),
+    ] {
+        check(&[("b/t.csv", file.as_bytes())], sql, &[wanted]).await;
+    }
+    let said = refused(file, "SELECT sum(n) / 2 FROM read_csv('b/t.csv', real_types => true)").await;
+    assert!(said.contains("would drop the fraction"), "{said}");
+}
+
+#[tokio::test]
+async fn a_column_with_several_readings_is_shown_but_not_ordered_cast_or_stored() {
+    let file = "id,day\n1,01/02/2025\n2,03/01/2025\n";
+    for sql in [
+        "SELECT id FROM 'b/t.csv' ORDER BY trim(day)",
+        "SELECT id FROM 'b/t.csv' WHERE day = '2025-01-02'",
+        "SELECT try_cast(day AS DATE) FROM 'b/t.csv'",
+        "SELECT year(day) FROM 'b/t.csv'",
+        "SELECT rank() OVER (ORDER BY day) FROM 'b/t.csv'",
+        "SELECT day FROM 'b/t.csv' UNION ALL SELECT DATE '2025-01-01'",
+        "CREATE TABLE s.t AS FROM 'b/t.csv'",
+        "CREATE TABLE s.t (id INT, day DATE) AS FROM 'b/t.csv'",
+    ] {
+        let said = refused(file, sql).await;
+        assert!(said.contains("dateformat => '%d/%m/%Y'"), "{sql}: {said}");
+    }
+    for (sql, wanted) in [
+        (
+            "SELECT day, left(day, 2), strptime(day, '%d/%m/%Y') FROM 'b/t.csv' WHERE day = '01/02/2025'",
+            "01/02/2025,01,2025-02-01T00:00:00",
+        ),
+        ("SELECT max(CAST(day AS VARCHAR)), count(DISTINCT day) FROM 'b/t.csv'", "03/01/2025,2"),
+        ("SELECT max(day) FROM read_csv('b/t.csv', dateformat => '%d/%m/%Y')", "2025-02-01"),
+    ] {
+        check(&[("b/t.csv", file.as_bytes())], sql, &[wanted]).await;
+    }
+    let with_word = b"day\n01/22/2025\nopen\n12/23/2024\n";
+    check(&[("b/t.csv", with_word)], "SELECT max(try_cast(day AS DATE)) FROM 'b/t.csv'", &["2025-01-22"]).await;
+}
+
+#[tokio::test]
+async fn a_value_that_no_sample_saw_changes_the_reading() {
+    // The samples are of the first 512 KiB, and of the middle and the last chunks.
+    let file = |usual: &str, late: &str| {
+        let row = |id: usize| format!("{id},{},{}\n", if id == 700 { late } else { usual }, "x".repeat(1_000));
+        "id,v,padding\n".to_owned() + &(0..3_000).map(row).collect::<String>()
+    };
+    let sql = "SELECT DISTINCT CAST(v AS VARCHAR) AS v FROM 'b/t.csv' WHERE v IS NOT NULL ORDER BY 1";
+    for (usual, late, wanted) in [
+        ("7", "NA", &["7"][..]),
+        ("7", "+2.5", &["2.5", "7.0"]),
+        ("", "01/20/2026", &["2026-01-20"]),
+        ("NA", "9:05 PM", &["21:05:00"]),
+        ("01/20/2026", "1/2/2026 8:30", &["2026-01-02T08:30:00", "2026-01-20T00:00:00"]),
+        ("01/20/2026", "20/01/2026", &["01/20/2026", "20/01/2026"]),
+        ("5 Jan 2026", "03/04/2026", &["03/04/2026", "5 Jan 2026"]),
+    ] {
+        check(&[("b/t.csv", file(usual, late).as_bytes())], sql, wanted).await;
     }
 }
 
@@ -82,19 +159,19 @@ async fn marks_between_thousands_are_read_where_they_leave_no_doubt() {
     let german = [("b/t.csv", &b"k;n;price\na;2.500;1,75\nb;90;0,5\n"[..])];
     check(&[("b/t.csv", b"v\nsale\n20%\n")], "SELECT v FROM 'b/t.csv' ORDER BY v", &["20%", "sale"]).await;
     check(&german, "SELECT sum(n) FROM 'b/t.csv'", &["2590.0"]).await;
-    check(&german, "SELECT n FROM 'b/t.csv' WHERE n > 10 ORDER BY n", &["90", "2.500"]).await;
+    check(&german, "SELECT n FROM 'b/t.csv' WHERE n > 10 ORDER BY n", &["90.0", "2500.0"]).await;
     check(&[("b/t.csv", b"v\n1.5\n")], "SELECT v FROM read_csv('b/t.csv', thousands => '.')", &["1.5"]).await;
 }
 
 #[tokio::test]
 async fn a_hint_blames_only_the_column_at_fault_and_drops_no_number() {
-    let text = "city,n,weight\nOslo,1,5\nBern,N/A,7 kg\n";
+    let text = "city,n,weight\nOslo,1,5\nBern,lost,7 kg\n";
     let said = refused(text, "SELECT city, weight, 2 * n FROM 'b/t.csv'").await;
-    assert!(said.contains("'N/A' in column 'n'"), "{said}");
+    assert!(said.contains("'lost' in column 'n'"), "{said}");
     let said = refused(text, "SELECT n, sum(weight) FROM 'b/t.csv' GROUP BY n").await;
     assert!(said.contains("'7 kg'") && !said.contains("nullstr") && !said.contains("try_cast"), "{said}");
     let said = refused(text, "SELECT n, sum(upper('x')) FROM 'b/t.csv' GROUP BY n").await;
-    assert!(!said.contains("N/A"), "{said}");
+    assert!(!said.contains("lost"), "{said}");
 }
 
 #[tokio::test]
@@ -105,50 +182,11 @@ async fn names_that_differ_in_capitals_from_file_to_file_are_one_column() {
 }
 
 #[tokio::test]
-async fn plain_texts_are_compared_by_their_meaning_and_shown_as_written() {
-    let file: (&str, &[u8]) = (
-        "b/t.csv",
-        b"id,sent,n\n1,2026-01-05T10:30:00+02:00,9\n2,2026-01-05T09:00:00Z,100\n3,2026-01-04T23:00:00-05:00,NA\n",
-    );
-    for (sql, wanted) in [
-        ("SELECT id, n FROM T ORDER BY sent DESC", &["2,100", "1,9", "3,NA"][..]),
-        ("SELECT min(n), max(n), max(sent) FROM T", &["9,100,2026-01-05T09:00:00Z"]),
-        (
-            "SELECT id FROM T WHERE sent BETWEEN '2026-01-05' AND '2026-01-05 08:45' AND (n < 10 OR n = 'NA')",
-            &["1", "3"],
-        ),
-        ("SELECT max(n) OVER (ORDER BY id), greatest(n, '20') FROM T WHERE id < 3 ORDER BY id", &["9,20", "100,100"]),
-        ("SELECT id FROM T WHERE sent = '2026-01-05 08:30:00' AND sent LIKE '%+02:00'", &["1"]),
-        ("SELECT arg_max(id, n), count(*) FILTER (sent < (SELECT '2026-01-05 08:45')) FROM T", &["2,2"]),
-        ("SELECT coalesce(nullif(n, '9'), 'open') AS m FROM T ORDER BY m", &["100", "open", "NA"]),
-        ("SELECT count(*) FROM T a JOIN T b ON coalesce(nullif(a.sent, a.sent), '') = left(b.sent, 0)", &["9"]),
-        ("SELECT string_agg(DISTINCT n, ' ' ORDER BY n) FROM T", &["100 9 NA"]),
-        ("SELECT max(CAST(n AS VARCHAR)) FROM T", &["NA"]),
-        ("SELECT sum(n), hour(min(sent)) FROM read_csv('b/t.csv', real_types => true)", &["109.0,4"]),
-    ] {
-        check(&[file], &sql.replace(" T ", " 'b/t.csv' ").replace("FROM T", "FROM 'b/t.csv'"), wanted).await;
-    }
-}
-
-#[tokio::test]
-async fn texts_that_spell_one_time_are_one_key() {
-    let file: (&str, &[u8]) = (
-        "b/t.csv",
-        b"id,sent,n\n1,2026-01-05T10:00:00+02:00,9\n2,2026-01-05T08:00:00Z,100\n3,2026-01-05T04:00:00-05:00,NA\n",
-    );
-    for (sql, wanted) in [
-        ("SELECT sent, count(*), max(n) FROM T GROUP BY sent HAVING count(*) > 1", &["2026-01-05T08:00:00Z,2,100"][..]),
-        ("SELECT DISTINCT sent FROM T ORDER BY sent", &["2026-01-05T08:00:00Z", "2026-01-05T04:00:00-05:00"]),
-        ("SELECT DISTINCT ON (sent) id FROM T ORDER BY sent, id DESC", &["2", "3"]),
-        ("SELECT DISTINCT ON (n) id FROM T ORDER BY n", &["1", "2", "3"]),
-        ("SELECT count(DISTINCT sent) FROM T", &["2"]),
-        ("SELECT count(*) OVER (PARTITION BY sent) FROM T ORDER BY id", &["2", "2", "1"]),
-        ("SELECT count(sent) FROM T a JOIN T b USING (sent)", &["5"]),
-        ("SELECT id FROM T WHERE sent IN (SELECT sent FROM T WHERE id = 1) ORDER BY id", &["1", "2"]),
-        ("SELECT id FROM T WHERE n >= ALL (SELECT n FROM T WHERE id < 3)", &["2"]),
-    ] {
-        check(&[file], &sql.replace(" T ", " 'b/t.csv' ").replace("FROM T", "FROM 'b/t.csv'"), wanted).await;
-    }
+async fn times_with_offsets_are_moments_at_any_depth() {
+    let rows = br#"{"id": 1, "sent": "2026-01-05T10:00:00+02:00", "log": {"seen": ["2026-01-31T08:30:00+02:00"]}, "zip": "12345"}
+                   {"id": 2, "sent": "2026-01-05T08:00:00Z", "log": {"seen": ["2026-01-31T07:00:00Z"]}, "zip": "9"}"#;
+    let sql = "SELECT count(DISTINCT sent), arg_max(id, log.seen[1]), max(zip) FROM 'b/t.jsonl'";
+    check(&[("b/t.jsonl", rows)], sql, &["1,2,9"]).await;
 }
 
 #[tokio::test]

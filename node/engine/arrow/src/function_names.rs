@@ -43,9 +43,6 @@ pub const WHOLE_QUOTIENT: &str = "whole quotient";
 /// The operator behind a subquery that is a set operation. It gives each column the common type of its branches.
 pub const SET_OPERATION: &str = "set operation";
 
-/// Writes a number with a decimal comma, and passes other values on.
-pub const DECIMAL_COMMA: &str = "__decimal_comma";
-
 /// The functions that take JSON as a document.
 pub const JSON_MERGE: &str = "__json_merge";
 pub const JSON_CANONICAL: &str = "__json_canonical";

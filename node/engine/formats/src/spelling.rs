@@ -5,11 +5,11 @@ pub mod number;
 
 use serde::{Deserialize, Serialize};
 
-/// The key under which the schema of an answer, and a Parquet file, say what their text columns spell.
-pub const SPELLINGS_KEY: &str = "shoal.spellings";
-
-/// Texts that stand for a missing value. They say nothing about the kind of the others.
-const PLACEHOLDERS: [&str; 10] = ["n/a", "#n/a", "na", "null", "none", "nan", "unknown", "-", "--", "?"];
+/// Texts that stand for a missing value, and the errors of spreadsheets. They say nothing about a column's type.
+const PLACEHOLDERS: [&str; 18] = [
+    "n/a", "na", "null", "none", "nan", "unknown", "-", "--", "?", "#n/a", "#div/0!", "#value!", "#ref!", "#name?",
+    "#num!", "#null!", "#spill!", "#calc!",
+];
 
 /// The order of the numbers in a date, or the decimal mark of a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,7 +37,8 @@ impl Spelling {
 }
 
 pub fn is_placeholder(text: &str) -> bool {
-    PLACEHOLDERS.iter().any(|placeholder| placeholder.eq_ignore_ascii_case(text.trim()))
+    let text = text.trim();
+    PLACEHOLDERS.iter().any(|placeholder| placeholder.eq_ignore_ascii_case(text))
 }
 
 /// Whether a text is a date in some order of its parts.

@@ -26,7 +26,6 @@ mod common_type_planner;
 mod date_diff;
 mod date_part;
 mod date_trunc;
-mod decimal_comma;
 mod decimal_divide;
 mod decimal_floats;
 mod decimal_literals;

@@ -106,7 +106,7 @@ pub use rule::{RuleExpression, RuleUse, rule_names_column, shown_check, shown_ru
 pub use samples::has_samples;
 pub use script::renamed_view::with_view_name;
 pub use script::{
-    Copied, Export, KEEP_SPELLINGS, NamedQueries, NamingOutcome, ScriptJob, ScriptStatement, TableCopy, TableWrite,
+    Copied, Export, NamedQueries, NamingOutcome, ScriptJob, ScriptStatement, TEMPORARY_TABLE, TableCopy, TableWrite,
     is_ended, statements,
 };
 pub use session::{
@@ -122,11 +122,11 @@ pub use table_name::{
 };
 pub use table_refs::{TableRef, changed_appends, table_refs};
 pub use table_statement::{
-    AlterSource, AlterTable, AssignedColumn, CloneTable, ColumnSource, CommaColumn, CopyTo, CreateLive, CreateTable,
-    CreateView, DeclaredCheck, DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert,
-    InsertColumns, LiveBody, MatchHandling, Optimize, PartitionClause, QueryPart, Rename, RowAction, RowChange,
-    SourceChangeKind, SourceColumnChange, TARGET_TABLE, TableAction, TableChange, TableStatement, TargetColumn,
-    TargetDefinition, ValueSample, may_write, parse_table_statement,
+    AlterSource, AlterTable, AssignedColumn, CloneTable, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView,
+    DeclaredCheck, DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns,
+    LiveBody, MatchHandling, Optimize, PartitionClause, QueryPart, Rename, RowAction, RowChange, SourceChangeKind,
+    SourceColumnChange, TARGET_TABLE, TableAction, TableChange, TableStatement, TargetColumn, TargetDefinition,
+    may_write, parse_table_statement,
 };
 pub use time_travel::TableVersion;
 pub use views::{ViewBody, Views, inline_views};

@@ -21,7 +21,7 @@ use crate::words::{blank, leading_words};
 pub use copy::{Copied, Export};
 pub(crate) use copy::{copy_options, is_copy_from};
 pub use job::ScriptJob;
-pub use named_queries::{KEEP_SPELLINGS, NamedQueries, NamingOutcome, TableCopy};
+pub use named_queries::{NamedQueries, NamingOutcome, TEMPORARY_TABLE, TableCopy};
 pub use table_write::TableWrite;
 
 /// One statement of a script.

@@ -21,7 +21,6 @@ mod qualifiers;
 mod replaced_rows;
 mod row_change;
 mod row_queries;
-mod spelled_values;
 mod target_definition;
 #[cfg(test)]
 mod tests;
@@ -49,7 +48,6 @@ pub use self::partition_clause::PartitionClause;
 pub use self::row_change::RowChange;
 pub(crate) use self::row_change::is_alias_of_target;
 pub use self::row_queries::{MatchHandling, RowAction, TARGET_TABLE};
-pub use self::spelled_values::{CommaColumn, ValueSample};
 pub use self::target_definition::{TargetColumn, TargetDefinition};
 pub(crate) use self::tree::{alias, call, cast, derived_table, select, table, text};
 use crate::statement::check_query;
@@ -267,6 +265,17 @@ impl TableStatement {
     /// Builds one of the statement's queries.
     pub fn query(&self, part: &QueryPart) -> Result<Statement> {
         checked_statement(self.unchecked_query(part)?)
+    }
+
+    /// Whether the columns of one of its queries may become new columns of a table or a materialized view.
+    pub fn makes_columns(&self, part: &QueryPart) -> bool {
+        match (&self.action, part) {
+            (TableAction::CreateTable(create), QueryPart::Rows) => create.columns.is_none(),
+            (TableAction::Insert(insert), QueryPart::Rows) => insert.adds_columns,
+            (TableAction::ChangeRows(change), QueryPart::Columns) => change.adds_columns,
+            (TableAction::CreateLive(_), QueryPart::Rows) => true,
+            _ => false,
+        }
     }
 
     fn unchecked_query(&self, part: &QueryPart) -> Result<Box<Query>> {

@@ -1,6 +1,5 @@
 //! The catalogue as a session sees it: with its temporary tables, its snapshot, and its own changes.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError};
 
 use shoal_arrow::wall_clock;
@@ -163,15 +162,6 @@ impl<'a> Catalog<'a> {
         };
         let snapshot = snapshot.filter(|it| it.metadata.id == pin.table_id).ok_or_else(dropped)?;
         Ok(Some(CatalogTable { log, snapshot }))
-    }
-
-    /// Adds a warning to the answer of a statement.
-    pub(crate) fn warn(&self, warning: String) {
-        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).insert(warning);
-    }
-
-    pub(crate) fn take_warnings(&self) -> BTreeSet<String> {
-        std::mem::take(&mut self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Chooses the version of a table that the transaction reads from now on. `time` is that of its snapshot.

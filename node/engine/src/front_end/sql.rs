@@ -19,20 +19,20 @@ use shoal_optimizer::{
     MergedRowsPlanner, analyze, compute_in_zone, expand_samples, hash_sampled_rows, show_in_zone, volatile,
 };
 use shoal_sql::postgres::{CatalogNeeds, SystemRelation, unmark_strict};
+use shoal_sql::scratch::SCRATCH_FOLDER;
 use shoal_sql::{
-    ColumnsByTable, CommaColumn, HiddenColumns, KEEP_SPELLINGS, MacroExpansion, Parameters, ParsedStatement,
-    PythonFunction, QueryPart, RowAction, Session, SqlDialect, StatementKind, TableAction, TableRef, TargetDefinition,
-    ValueSample, Views, bind_names, bind_pivot_values, bind_session_functions, desugar, has_exact_arithmetic,
-    has_samples, inline_views, make_counts_signed, mark_common_types, mark_decimal_literals, mark_exact_arithmetic,
-    needs_session, parse_table_statement, parse_with, setting_statement_tag, table_refs, unmark_exact_arithmetic,
+    ColumnsByTable, HiddenColumns, MacroExpansion, Parameters, ParsedStatement, PythonFunction, QueryPart, RowAction,
+    Session, SqlDialect, StatementKind, TEMPORARY_TABLE, TableAction, TableRef, TargetDefinition, Views, bind_names,
+    bind_pivot_values, bind_session_functions, desugar, has_exact_arithmetic, has_samples, inline_views,
+    make_counts_signed, mark_common_types, mark_decimal_literals, mark_exact_arithmetic, needs_session,
+    parse_table_statement, parse_with, setting_statement_tag, table_refs, unmark_exact_arithmetic,
 };
-use shoal_tables::spelling::SpelledColumn;
 use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, JobTerms, PlannerVersion, QuerySource, Result};
 
 use super::exact_arithmetic::{Quotients, with_bare_numerics, with_plain_types};
 use super::text_casts::read_cast_texts;
-use super::{FrontEnd, IcebergOptions, ParsedQuery, TableRequest};
+use super::{FrontEnd, IcebergOptions, ParsedQuery, RowUse, TableRequest};
 use crate::catalog::CatalogFacts;
 use crate::catalog::is_built_in;
 use crate::live::LiveRows;
@@ -70,10 +70,6 @@ pub(crate) struct QueryDerivation {
     pub pivot_values: Vec<Vec<String>>,
     /// Whether it is the query for the values of the next such PIVOT, if there is one.
     pub asks_for_pivot_values: bool,
-    /// The text columns of the table whose numbers have decimal commas.
-    pub comma_columns: Vec<CommaColumn>,
-    /// Set if the query is to give only some of the values that it would write.
-    pub sample: Option<ValueSample>,
 }
 
 impl QueryDerivation {
@@ -112,6 +108,9 @@ pub(crate) struct SqlQuery {
     zone: Option<String>,
     /// Whether its rows go to a client, and are not stored.
     is_shown: bool,
+    row_use: RowUse,
+    /// Whether it is a query of a statement, which may assign values to a table's columns.
+    assigns: bool,
     /// The current one, except in a materialized view of an earlier release.
     pub(crate) planner_version: PlannerVersion,
     /// In PostgreSQL's dialect, ranks divide as integers.
@@ -141,7 +140,8 @@ impl SqlQuery {
         if let (None, Some(tag)) = (settings, setting_tag) {
             return Err(needs_session(tag));
         }
-        let is_shown = derivation.part.is_none() && setting_tag.is_none() && !text.ends_with(KEEP_SPELLINGS);
+        let is_shown = derivation.part.is_none() && setting_tag.is_none() && !text.ends_with(TEMPORARY_TABLE);
+        let mut row_use = if text.ends_with(TEMPORARY_TABLE) { RowUse::TemporaryTable } else { RowUse::Other };
         let mut matches_rows = false;
         let is_postgres = settings.is_some_and(|it| it.dialect == SqlDialect::Postgres);
         let mut quotients = if is_postgres { Quotients::Shown } else { Quotients::Floats };
@@ -163,7 +163,8 @@ impl SqlQuery {
                     _ => Quotients::Floats,
                 };
                 whole.complete_for(&derivation.target)?;
-                let statement = whole.spelled_query(part, &derivation.comma_columns, derivation.sample)?;
+                row_use = if whole.makes_columns(part) { RowUse::NewColumns } else { RowUse::Other };
+                let statement = whole.query(part)?;
                 ParsedStatement { statement, kind: StatementKind::Query }
             }
         };
@@ -203,6 +204,8 @@ impl SqlQuery {
                 has_samples,
                 zone,
                 is_shown,
+                row_use,
+                assigns: derivation.part.is_some(),
                 planner_version: PlannerVersion::CURRENT,
                 is_postgres,
                 quotients,
@@ -333,16 +336,18 @@ impl ParsedQuery for SqlQuery {
         fn logical_plan<'a>(self: &SqlQuery, session: &'a SessionState) -> DfResult<LogicalPlan> = SqlQuery::build_plan
     }
 
-    fn heeds(&self, column: &SpelledColumn) -> bool {
-        self.planner_version >= PlannerVersion::ExactArithmetic || !column.is_plain()
+    fn row_use(&self) -> RowUse {
+        // A materialized view of an earlier release has its columns already.
+        if self.planner_version < PlannerVersion::CURRENT { RowUse::Other } else { self.row_use }
     }
 
-    fn merges_equal_dates(&self) -> bool {
-        self.planner_version >= PlannerVersion::FractionalRanks
+    fn has_documents(&self) -> bool {
+        self.planner_version >= PlannerVersion::ExactArithmetic
     }
 
-    fn converts_types(&self) -> bool {
-        true
+    fn loads_exactly(&self, files: &str) -> bool {
+        // PostgreSQL converts the rows of `COPY … FROM STDIN` as it does literals.
+        self.assigns && !(self.is_postgres && files.contains(SCRATCH_FOLDER))
     }
 
     fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {

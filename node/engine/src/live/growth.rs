@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
 use shoal_delta::{AsOf, DataFile};
+use shoal_tables::spelling::needs_conversion;
 use shoal_types::{Error, ErrorClass, Result};
 
 use super::facts::LiveFacts;
@@ -45,18 +46,23 @@ impl Catalog<'_> {
     pub(super) async fn growth(&self, facts: &LiveFacts, memo: &Bytes) -> Result<TableGrowth> {
         let Some(grown) = facts.tables.first() else { return Ok(TableGrowth::default()) };
         let (mut now, mut growing) = (Versions::new(), None);
+        // The runs of an earlier release have the texts of such a table, and queries now read their values.
+        let mut awaits_conversion = false;
         for folder in &facts.tables {
             let Some(CatalogEntry::Table(table)) = self.entry(folder).await? else {
                 let what = format!("the table '{folder}', which a materialized view reads, is gone");
                 return Err(Error::not_found(what, "create the table again, or drop the view"));
             };
             now.insert(folder.clone(), (table.snapshot.metadata.id().to_owned(), table.snapshot.version));
+            awaits_conversion |= !needs_conversion(&*table.snapshot.metadata.schema()?).is_empty();
             growing = growing.or(Some(table));
         }
         let before: Versions = serde_json::from_slice(memo).unwrap_or_default();
         let are_others_the_same = facts.tables[1..].iter().all(|folder| before.get(folder) == now.get(folder));
         let added = match (growing, before.get(grown)) {
-            (Some(table), Some((id, version))) if are_others_the_same && id == table.snapshot.metadata.id() => {
+            (Some(table), Some((id, version)))
+                if are_others_the_same && !awaits_conversion && id == table.snapshot.metadata.id() =>
+            {
                 self.added_files(&table, *version).await?.map(|files| (table, files))
             }
             _ => None,

@@ -11,7 +11,7 @@ use futures::future::{BoxFuture, FutureExt};
 use shoal_arrow::error::{external, planning_error};
 use shoal_sql::{APPEND_COLUMN, AT_COLUMN, TableName};
 use shoal_tables::table::IpcStreamFile;
-use shoal_types::{Error, Result, ViewMode};
+use shoal_types::{Error, PlannerVersion, Result, ViewMode};
 
 use super::blocks::TIME;
 use super::changes::ChangeLog;
@@ -74,10 +74,14 @@ impl RowsPlanner<'_> {
             (_, WantedRows::Differences) => return self.differences(plan),
             _ => return self.output(plan),
         };
+        let whole = plan.clone();
         let kept = KeptQuery::new(plan, followed, is_closing, self.session)?.map_err(|_| self.outdated())?;
         let state = kept.state()?;
         if names_and_types(&state) != self.facts.state {
-            return Err(self.outdated());
+            // An earlier release has kept texts that are typed now. A view of tables alone can be computed whole.
+            let is_earlier = definition.planner_version < PlannerVersion::CURRENT && definition.inputs.is_empty();
+            let is_whole = is_earlier && runs.is_empty() && *work == WantedRows::Read;
+            return if is_whole { self.output(whole) } else { Err(self.outdated()) };
         }
         let runs = self.scan("runs", state.clone(), runs)?;
         let has_new_rows = self.snapshot.query.as_ref().is_some_and(|query| query.has_new_rows);

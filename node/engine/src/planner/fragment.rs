@@ -1,6 +1,6 @@
 //! A fragment is an encoded stage: everything that its tasks need to run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::task::balance::own_buckets_bytes_min;
@@ -8,7 +8,6 @@ use bytes::Bytes;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use serde::{Deserialize, Serialize};
-use shoal_sql::Session;
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::TableSnapshot;
 use shoal_types::{Error, JobPlan, QuerySource, StagePlan, StageTraits, wire};
@@ -69,14 +68,6 @@ pub(crate) fn with_answer_metadata(mut job: JobPlan, key: &str, value: String) -
     fragment.answer_metadata.insert(key.to_owned(), value);
     last.fragment = wire::encode(&fragment)?;
     Ok(job)
-}
-
-/// Adds warnings to those that a job's answer has, one in each line.
-pub(crate) fn with_warnings(job: JobPlan, warnings: BTreeSet<String>) -> Result<JobPlan, Error> {
-    let Some(last) = job.stages.last().filter(|_| !warnings.is_empty()) else { return Ok(job) };
-    let earlier = wire::decode::<Fragment>(&last.fragment)?.answer_metadata.remove(Session::WARNING_KEY);
-    let all: Vec<String> = earlier.into_iter().chain(warnings).collect();
-    with_answer_metadata(job, Session::WARNING_KEY, all.join("\n"))
 }
 
 /// One stage of a plan that was cut.

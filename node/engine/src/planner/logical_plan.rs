@@ -22,7 +22,7 @@ use super::state::Planner;
 use super::text_columns::{TextColumns, TextFindings};
 use super::view_snapshot::ViewSnapshot;
 use super::{PreparedQuery, infer_missing_columns, query_partitions};
-use crate::front_end::{DeclaredSchemas, OuterReferences, ParsedQuery, PlanWarnings, SqlQuery, TableFiles};
+use crate::front_end::{DeclaredSchemas, OuterReferences, ParsedQuery, SqlQuery, TableFiles};
 use crate::kept_rows::{KeptFiles, is_kept};
 use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
 use crate::session::{SessionResources, TableBytes};
@@ -59,7 +59,6 @@ impl Planner {
                 .await?;
             volatile::register(&mut state, task.map_or_else(|| planning_seed(query, &source), |(_, seed)| seed));
             state.config_mut().set_extension(Arc::new(OuterReferences::default()));
-            state.config_mut().set_extension(Arc::new(PlanWarnings::default()));
             match Box::pin(texts.plan(query.parsed.as_ref(), &state)).await {
                 Ok(plan) => {
                     state.config_mut().set_extension(Arc::new(texts.outputs));
@@ -216,8 +215,8 @@ impl TableOpener<'_> {
         let (mut texts, mut has_unseen) = (TextColumns::default(), false);
         for (snapshot, mut open) in tables.iter().zip(opened) {
             let reference = snapshot.reference.table_reference();
-            open.read_carried_spellings();
-            let findings = TextFindings::take_from(&mut open.guesses, snapshot.reference.options.has_real_types());
+            open.read_carried_documents();
+            let findings = TextFindings::take_from(&mut open.guesses, snapshot);
             has_unseen |= !open.guesses.unseen.is_empty();
             open.take_unseen_as(self.unseen);
             let table = self.provider(open).opened_from(snapshot);

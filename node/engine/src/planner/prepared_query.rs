@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arrow::array::AsArray;
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, SchemaRef};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_arrow::answer_reader::read_frames;
@@ -15,7 +15,7 @@ use shoal_sql::{
     Session, StatementKind, TARGET_TABLE, TableName, TableVersion, ViewBody, is_database_url, table_folder, tables_of,
 };
 use shoal_tables::snapshot::{ByteSource, FileSnapshot};
-use shoal_tables::spelling::SPELLINGS_KEY;
+use shoal_tables::spelling::{STORED_FORMATS, mark_documents};
 use shoal_tables::table::{
     PathReference, SchemaCorrection, TABLE_FILES_MAX, TableSnapshot, expand_archives, split_archive_path,
 };
@@ -25,7 +25,7 @@ use super::Sink;
 use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
 use super::session_pool::settle_types;
 use super::stored_options::apply_stored_options;
-use super::text_columns::OutputSpellings;
+use super::text_columns::DocumentOutputs;
 use super::view_snapshot::ViewSnapshot;
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, no_table};
 use crate::front_end::{ParsedQuery, QueryDerivation, SqlQuery, TableRequest};
@@ -214,7 +214,10 @@ impl Catalog<'_> {
         };
         match stored {
             Some((CatalogTable { log, snapshot }, files)) => {
-                delta_table_snapshot(&log, &snapshot, request.reference.clone(), files, self.planning).await
+                let table =
+                    delta_table_snapshot(&log, &snapshot, request.reference.clone(), files, self.planning).await?;
+                let corrections = corrections.iter().filter(|it| it.file == STORED_FORMATS).cloned().collect();
+                Ok(TableSnapshot { corrections, ..table })
             }
             None => match Box::pin(self.iceberg_table(request)).await? {
                 Some(table) => Ok(table),
@@ -223,14 +226,16 @@ impl Catalog<'_> {
         }
     }
 
-    /// Returns the columns of a query without running it. Their spellings are in the metadata.
+    /// Returns the columns of a query without running it. Those of `jsonb` are marked in their metadata.
     pub(crate) async fn schema_of(&self, query: &PreparedQuery) -> Result<SchemaRef> {
         let source = ByteSource::Planning(Arc::clone(self.planning));
         let (state, _, plan) = self.planner.logical_plan(query, source, None).await?;
-        let mut schema = settle_types(&state, plan)?.schema().as_arrow().clone();
-        schema.metadata.remove(SPELLINGS_KEY);
-        schema.metadata.extend(OutputSpellings::of(&state).map(|spellings| (SPELLINGS_KEY.to_owned(), spellings)));
-        Ok(Arc::new(schema))
+        let schema = settle_types(&state, plan)?.schema().as_arrow().clone();
+        let mut fields: Vec<Field> = schema.fields().iter().map(|field| Field::clone(field)).collect();
+        for at in state.config().get_extension::<DocumentOutputs>().iter().flat_map(|documents| &documents.0) {
+            fields.get_mut(*at).into_iter().for_each(mark_documents);
+        }
+        Ok(Arc::new(Schema::new_with_metadata(fields, schema.metadata)))
     }
 
     /// Returns the folder in which a request may find a table or a view.
@@ -354,7 +359,7 @@ async fn snapshot_files(
     }
     let corrections = corrections
         .iter()
-        .filter(|correction| snapshots.iter().any(|snapshot| snapshot.key == correction.file))
+        .filter(|it| it.file == STORED_FORMATS || snapshots.iter().any(|snapshot| snapshot.key == it.file))
         .cloned()
         .collect();
     Ok(TableSnapshot { reference, snapshots, corrections, delta: None, skipped: Vec::new(), database: None })

@@ -1,14 +1,14 @@
-//! Lets a statement store texts that spell dates or numbers, such as `15/01/2026`, as CAST reads them.
+//! Makes the query of a write convert those of its columns that the writer cannot convert alone.
 //!
-//! The writer converts values and knows no files. The spelling of a column is known to the planner alone, so the
-//! query converts these. So it does with the times that depend on the session's zone.
+//! The writer knows no files and no session. Only the planner knows that a column is loaded from a file and must keep
+//! its values, that a text has no single reading, or that a time depends on the session's zone.
 
 use arrow::datatypes::{DataType, FieldRef, Schema};
 use shoal_optimizer::depends_on_zone;
 use shoal_sql::{AssignedColumn, QueryPart};
-use shoal_tables::spelling::{spellings_of_file, stored_spelling};
 use shoal_types::Result;
 
+use super::lossless::is_lossless;
 use super::request::{ColumnMapping, StatementRequest};
 use crate::planner::PreparedQuery;
 use crate::postgres::never_rounds;
@@ -23,15 +23,8 @@ impl StatementRequest<'_> {
         table: &Schema,
     ) -> Result<PreparedQuery> {
         let mut stored = vec![None; given.fields().len()];
-        let has_thousands = rows.tables.iter().any(|table| table.reference.options.has_thousands());
         for (field, at) in table.fields().iter().zip(&mapping.sources) {
-            // A date goes into a column of spelled dates in the standard spelling, not in that of its file. So does a
-            // number whose file has marks between the thousands.
-            let is_respelled = |at: &&usize| match (given.field(**at).data_type(), stored_spelling(field)) {
-                (of, Some(column)) if of.is_numeric() => column.has_decimal_commas() && has_thousands,
-                (of, column) => of.is_temporal() && column.is_some(),
-            };
-            at.iter().filter(|at| !is_respelled(at)).for_each(|at| stored[*at] = Some(field.data_type().clone()));
+            at.iter().for_each(|at| stored[*at] = Some(field.data_type().clone()));
         }
         // A union may hide what was inferred of one of its files.
         let is_converted = |(to, from): (&Option<DataType>, &FieldRef)| match to {
@@ -50,7 +43,8 @@ impl StatementRequest<'_> {
         let mut has_spelled = false;
         let (mut targets, mut reads_values) = (vec![None; given.fields().len()], false);
         let has_zone = self.catalog.with_session(|session| session.settings.time_zone.is_some()) == Some(true);
-        let mut needs_zone = false;
+        let (mut needs_zone, mut needs_check) = (false, false);
+        let has_files = rows.tables.iter().any(|table| table.delta.is_none() && table.database.is_none());
         // The writer must see the digits of a value that may not be rounded.
         for (field, at) in table.fields().iter().zip(&mapping.sources).filter(|(field, _)| !never_rounds(field)) {
             let to = field.data_type();
@@ -59,10 +53,12 @@ impl StatementRequest<'_> {
             let has_clock = |of: &DataType| of.is_temporal() && *of != DataType::Date32;
             let is_printed =
                 is_postgres && to.is_string() && at.is_some_and(|at| has_clock(given.field(at).data_type()));
-            // A text that is also stored as a text must stay as it is written.
+            let may_change = has_files && at.is_some_and(|at| !is_lossless(given.field(at).data_type(), to));
+            needs_check |= may_change;
             if let Some(at) = at.filter(|at| {
                 is_local
                     || is_printed
+                    || may_change
                     || given.field(*at).data_type().is_string() && (is_value(to) || is_spelled(to) || to.is_string())
             }) {
                 targets[at] = Some(AssignedColumn { name: field.name().clone(), data_type: to.to_string() });
@@ -70,22 +66,10 @@ impl StatementRequest<'_> {
                 reads_values |= is_value(to);
             }
         }
-        let needs_spellings = reads_values && rows.tables.iter().any(|table| table.may_have_spellings());
-        if !needs_zone && !has_spelled && !needs_spellings {
+        needs_check |= reads_values && rows.tables.iter().any(|table| table.may_have_undecided_texts());
+        if !needs_zone && !has_spelled && !needs_check {
             return Ok(rows);
         }
         self.prepare_like(&rows, QueryPart::AssignedRows(targets), None).await
     }
-}
-
-/// A text column has one spelling for all its rows, so `01/02/2026` must be the same day in the new ones.
-pub(super) fn refuse_other_spellings(given: &Schema, mapping: &ColumnMapping, table: &Schema) -> Result<()> {
-    let spelled = spellings_of_file(given);
-    for (field, at) in table.fields().iter().zip(&mapping.sources) {
-        let new = at.and_then(|at| spelled.iter().find(|column| column.name == *given.field(at).name()));
-        if let Some((new, _)) = new.zip(stored_spelling(field)).filter(|(new, stored)| new.is_refused_by(stored)) {
-            return Err(new.other_spelling());
-        }
-    }
-    Ok(())
 }

@@ -19,7 +19,6 @@ use shoal_types::{Error, JobPlan, Result};
 use super::request::{ColumnMapping, StatementRequest, rows_in};
 use super::rules::target_definition;
 use super::same_choice::chooses_same_rows;
-use super::stored_spellings::comma_columns_of_change;
 use super::{schema_evolution, split_merge};
 use crate::catalog::CatalogTable;
 use crate::front_end::ChangeShape;
@@ -55,6 +54,9 @@ struct FileChanges {
 }
 
 pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> Result<JobPlan> {
+    if change.adds_columns {
+        Box::pin(schema_evolution::widen_for_merge(request, change)).await?;
+    }
     let stored = request.catalog.table(request.name).await?;
     let evolved = Box::pin(schema_evolution::for_merge(request, &stored, change)).await?;
     let table = evolved.as_ref().unwrap_or(&stored);
@@ -76,12 +78,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     }
     request.schema_of(&checked).await.map_err(without_own_columns)?;
     request.read_as_stored(&mut checked, &[]).await?;
-    checked.derivation.comma_columns = comma_columns_of_change(change, &*snapshot.metadata.schema()?);
-    let revised = Box::pin(request.spellings_after_change(table, change, &checked)).await?;
-    // Rows that arrive meanwhile have the earlier spelling.
-    let isolation = if revised.is_some() { Isolation::Replaces } else { Isolation::ReadsTable };
-    let definition = revised.or_else(|| evolved.as_ref().map(|table| table.snapshot.metadata.clone()));
-    Box::pin(plan_checked(request, &ChangeShape::of(change), (table, definition, isolation), checked)).await
+    let definition = evolved.as_ref().map(|table| table.snapshot.metadata.clone());
+    Box::pin(plan_checked(request, &ChangeShape::of(change), (table, definition, Isolation::ReadsTable), checked)).await
 }
 
 /// Plans a change in any language. `checked` is its query of changed rows, over no files. `definition` is set if the

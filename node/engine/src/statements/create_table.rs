@@ -7,7 +7,7 @@ use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{DropEnd, Isolation, TableMetadata, storable_type};
 use shoal_sql::postgres::{BARE_NUMERIC, DeclaredType};
 use shoal_sql::{CreateTable, DeclaredColumns, IfExists, QueryPart, SqlDialect, StoredKind};
-use shoal_tables::spelling::{mark_documents, store_spellings};
+use shoal_tables::spelling::{is_document, mark_documents};
 use shoal_types::{Error, ErrorCode, JobPlan, Result};
 
 use super::request::{ColumnMapping, StatementRequest, names, rows_in};
@@ -45,7 +45,6 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
         }
     }
     let width = fields.len();
-    store_spellings(&mut fields, given.as_deref().filter(|_| create.columns.is_none()));
     let schema = Schema::new(fields);
     if let Some(given) = given.as_ref().filter(|given| given.fields().len() != width) {
         let what = format!("the table has the columns {}, and the query gives {}", names(&schema), names(given));
@@ -117,7 +116,13 @@ pub(super) fn storable_field(field: &Field) -> Result<Field> {
     let (name, data_type) = (field.name(), field.data_type());
     storable_type(data_type)
         .or_else(|| shoal_delta::type_kept_as_text(data_type))
-        .map(|stored| Field::new(name, stored, true))
+        .map(|stored| {
+            let mut stored = Field::new(name, stored, true);
+            if is_document(field) {
+                mark_documents(&mut stored);
+            }
+            stored
+        })
         .ok_or_else(|| {
             Error::invalid(
                 format!("the column {name} is {}, which a Delta table cannot hold", sql_type_name(data_type)),

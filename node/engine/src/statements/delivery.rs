@@ -64,6 +64,17 @@ pub(crate) async fn plan_delivery(
     if delivery.after < delivery.until {
         let name = TableName::of_folder(&delivery.table);
         Box::pin(keep_table(&catalog, &name, Writer::Sink, Query::TASK_MEMORY_BYTES)).await?;
+        let (source, id, task_memory_bytes) = (&QuerySource::sql(INSERT), String::new(), Query::TASK_MEMORY_BYTES);
+        let request = StatementRequest {
+            catalog: &catalog,
+            source,
+            text: INSERT,
+            name: &name,
+            task_memory_bytes,
+            id,
+            progress: None,
+        };
+        Box::pin(super::stored_formats::convert(&request)).await?;
     }
     let (mut text, mut stored) = (CREATE, None);
     if let Some(CatalogEntry::Table(table)) = catalog.entry(&delivery.table).await? {

@@ -13,7 +13,7 @@ use shoal_types::{JobPlan, QuerySource, Result};
 use super::request::batch;
 use super::{plan_statement, transaction};
 use crate::catalog::Catalog;
-use crate::planner::{Planner, with_answer_metadata, with_warnings};
+use crate::planner::{Planner, with_answer_metadata};
 
 pub(super) async fn plan(
     planner: &Planner,
@@ -43,7 +43,7 @@ pub(super) async fn plan(
         catalog.adopt_pending_entries().await?;
         transaction::check_tables_commit_together(catalog)?;
         catalog.fix_snapshot_time(began_ms);
-        with_warnings(job, catalog.take_warnings())?
+        job
     };
     let after = catalog.with_session(|session| session.clone()).unwrap_or_default();
     if after == before {

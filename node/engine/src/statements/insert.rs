@@ -10,13 +10,10 @@ use shoal_ports::Records;
 use shoal_sql::{Insert, InsertColumns, QueryPart, TargetDefinition};
 use shoal_types::{Error, ErrorCode, Format, JobPlan, LiveDefinition, LiveKind, Result};
 
-use super::assigned_rows::refuse_other_spellings;
 use super::request::{ColumnMapping, StatementRequest, find_column, names, rows_in};
 use super::rules::target_definition;
-use super::stored_spellings::InsertedRows;
 use super::{partition_overwrite, schema_evolution};
 use crate::catalog::CatalogEntry;
-use crate::front_end::QueryDerivation;
 use crate::live::{RowsWriter, columns_of, intake};
 use crate::planner::{PreparedQuery, Sink};
 use crate::writer::{RowCounts, assign, change_summary};
@@ -28,6 +25,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
         && insert.partitions.is_empty()
     {
         return Box::pin(append(request, insert, &live.definition)).await;
+    }
+    if insert.adds_columns {
+        Box::pin(schema_evolution::widen_for_insert(request, insert)).await?;
     }
     let table = request.catalog.table(request.name).await?;
     let snapshot = &table.snapshot;
@@ -42,27 +42,10 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
     let schema = metadata.schema()?;
     let columns = map_columns(request, insert, &given, &schema, &definition)?;
     copied_files::fit_reader(request, insert, (&mut query, &given), (&schema, &columns))?;
-    let are_all = snapshot.files.is_empty() || insert.overwrites && insert.partitions.is_empty();
-    if !are_all {
-        refuse_other_spellings(&given, &columns, &schema)?;
-    }
     let mut query = request.assigned_rows(query, &given, &columns, &schema).await?;
-    let rows = InsertedRows { given: &given, mapping: &columns, are_all };
-    let comma_columns = rows.comma_columns(&schema);
-    if !comma_columns.is_empty() {
-        query = request
-            .prepare_derived(&query, QueryDerivation { comma_columns, ..query.derivation.clone() }, None)
-            .await?;
-    }
-    let revised = Box::pin(request.spellings_after_insert((&table, metadata), &query, &rows)).await?;
-    let isolation = match revised {
-        // Rows that arrive meanwhile have the earlier spelling.
-        Some(_) => Isolation::Replaces,
-        None if insert.overwrites => Isolation::ReadsTable,
-        None => Isolation::BlindAppend,
-    };
+    let isolation = if insert.overwrites { Isolation::ReadsTable } else { Isolation::BlindAppend };
     let mut transaction = request.begin("WRITE", Some(snapshot), isolation);
-    transaction.metadata = revised.or_else(|| evolved.clone());
+    transaction.metadata = evolved.clone();
     transaction.parameters.insert("mode".into(), if insert.overwrites { "Overwrite" } else { "Append" }.into());
     if insert.overwrites {
         transaction.removed.clone_from(&snapshot.files);

@@ -58,7 +58,7 @@ pub fn is_lossless(from: &DataType, to: &DataType) -> bool {
             _ => false,
         },
         (Timestamp(unit, _), Timestamp(..)) => *unit != TimeUnit::Nanosecond,
-        (Date32 | Date64, Date32 | Timestamp(..)) => true,
+        (Date32 | Date64, Date32 | Timestamp(..)) | (Time32(_) | Time64(_), Time64(TimeUnit::Nanosecond)) => true,
         (Binary | LargeBinary | BinaryView | FixedSizeBinary(_), Binary | LargeBinary | BinaryView) => true,
         (Int8 | Int16 | UInt8 | UInt16 | Float16, Float32 | Float64) | (Int32 | UInt32 | Float32, Float64) => true,
         _ if to.is_string() => !from.is_nested(),

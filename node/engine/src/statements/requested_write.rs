@@ -46,6 +46,9 @@ pub(crate) async fn plan_requested_write(
     {
         return repeated::own_commit(request).await?.map_or_else(|| request.summary(Some(table.snapshot.version)), Ok);
     }
+    if matches!(write.format, WriteFormat::Table { .. }) && write.mode != WriteMode::Replace {
+        Box::pin(super::stored_formats::convert(request)).await?;
+    }
     if let Some(shape) = options.change {
         return Box::pin(requested_change::plan(request, parsed, shape)).await;
     }

@@ -27,16 +27,6 @@ impl StatementRequest<'_> {
         };
         Ok(query.with_inputs_of(first))
     }
-
-    /// Like [`Self::prepare_like`], for a query of SQL that differs in more than its part.
-    pub(super) async fn prepare_derived(
-        &self,
-        first: &PreparedQuery,
-        derivation: QueryDerivation,
-        target: Option<TargetFiles<'_>>,
-    ) -> Result<PreparedQuery> {
-        Ok(Box::pin(self.catalog.prepare_sql(self.source, derivation, target)).await?.0.with_inputs_of(first))
-    }
 }
 
 impl PreparedQuery {

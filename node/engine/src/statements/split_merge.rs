@@ -23,7 +23,6 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Projection, lit};
 use shoal_arrow::async_method;
 use shoal_sql::TARGET_TABLE;
-use shoal_tables::spelling::SpelledColumn;
 
 use super::same_choice::chooses_same_rows;
 use crate::config::EngineConfig;
@@ -67,12 +66,12 @@ impl ParsedQuery for SplitMerge {
         ) -> DfResult<LogicalPlan> = SplitMerge::build_plan
     }
 
-    fn heeds(&self, column: &SpelledColumn) -> bool {
-        self.0.heeds(column)
+    fn has_documents(&self) -> bool {
+        self.0.has_documents()
     }
 
-    fn converts_types(&self) -> bool {
-        self.0.converts_types()
+    fn loads_exactly(&self, files: &str) -> bool {
+        self.0.loads_exactly(files)
     }
 
     fn finish(&self, plan: LogicalPlan, session: &SessionState) -> DfResult<LogicalPlan> {

@@ -54,16 +54,31 @@ impl StatementRequest<'_> {
 fn exact_type((inferred, used): (DataType, ColumnUse)) -> Option<String> {
     match (inferred, used) {
         (inferred, ColumnUse::Stored(to)) if to.is_string() && !inferred.is_string() => Some("VARCHAR".into()),
-        // The writer parses it: a map would be inferred as a struct.
+        // The writer parses it: a map would be inferred as a struct, and a member may have lost its text.
         (inferred, ColumnUse::Stored(to))
-            if inferred.is_nested() && to.is_nested() && has_map(&to) && can_take(&to) =>
+            if inferred.is_nested()
+                && to.is_nested()
+                && (has_map(&to) || needs_text(&inferred, &to))
+                && can_take(&to) =>
         {
             Some("VARCHAR".into())
         }
-        (DataType::Float64, ColumnUse::Stored(DataType::Decimal128(digits, scale @ 1..))) if digits > DOUBLE_DIGITS => {
-            Some(format!("DECIMAL(38, {scale})"))
+        (DataType::Float64, ColumnUse::Stored(DataType::Decimal128(digits, 1..))) if digits > DOUBLE_DIGITS => {
+            // It has room for the places that the column lacks, so that their loss is noticed.
+            Some("DECIMAL(76, 37)".into())
         }
         _ => None,
+    }
+}
+
+/// Whether a member is stored as text, and was inferred as something else.
+fn needs_text(inferred: &DataType, to: &DataType) -> bool {
+    match (inferred, to) {
+        (DataType::List(item), DataType::List(stored)) => needs_text(item.data_type(), stored.data_type()),
+        (DataType::Struct(members), DataType::Struct(stored)) => members.iter().any(|member| {
+            stored.find(member.name()).is_some_and(|(_, stored)| needs_text(member.data_type(), stored.data_type()))
+        }),
+        _ => to.is_string() && !inferred.is_string(),
     }
 }
 

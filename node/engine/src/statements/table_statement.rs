@@ -41,6 +41,12 @@ pub(super) async fn plan(
     if let Some(answer) = Box::pin(repeated::earlier_commit(request, &statement.action)).await? {
         return Ok(answer);
     }
+    if matches!(
+        statement.action,
+        TableAction::Insert(_) | TableAction::ChangeRows(_) | TableAction::Alter(_) | TableAction::Optimize(_)
+    ) {
+        Box::pin(super::stored_formats::convert(request)).await?;
+    }
     if request.returns_changes() && catalog.live(&statement.name.folder).await?.is_some() {
         return Err(shoal_types::Error::not_supported(
             "RETURNING is not supported for a source",

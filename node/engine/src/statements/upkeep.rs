@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use shoal_arrow::wall_clock;
 use shoal_delta::{DeltaLog, Snapshot, Upkeep};
 use shoal_sql::TableName;
+use shoal_tables::spelling::needs_conversion;
 use shoal_types::{QuerySource, Result};
 
 use super::optimize::{GATHERED_BYTES_MAX, ROUND_FILES_MAX, run_round};
@@ -71,6 +72,10 @@ pub(super) async fn keep_table(
         return Ok(());
     }
     let Some(CatalogEntry::Table(table)) = catalog.entry(&name.folder).await? else { return Ok(()) };
+    // Compaction would write typed values into the text columns that await their conversion.
+    if !needs_conversion(&*table.snapshot.metadata.schema()?).is_empty() {
+        return Ok(());
+    }
     let mut upkeep = table.snapshot.metadata.upkeep(writer == Writer::Sink);
     if vacuums {
         upkeep.file_retention_ms = table.snapshot.metadata.auto_vacuum_retention_ms();

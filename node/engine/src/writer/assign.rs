@@ -34,15 +34,7 @@ const NUMBER_AS_TIME: &str = ", or say what it counts: to_timestamp(…) reads s
 /// Returns `values` in the type of the column `name`.
 pub fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> {
     convert(values, to).map_err(|error| {
-        // Conversion is by row, so halving finds the first value that fails.
-        let mut rows = Arc::clone(values);
-        while rows.len() > 1 {
-            let (half, rest) = (rows.len() / 2, rows.len() - rows.len() / 2);
-            let first = rows.slice(0, half);
-            rows = if convert(&first, to).is_err() { first } else { rows.slice(half, rest) };
-        }
-        let value = (!rows.is_empty()).then(|| array_value_to_string(&rows, 0).ok()).flatten().unwrap_or_default();
-        let value: String = value.chars().take(SHOWN_CHARS_MAX).collect();
+        let value = first_failing(values, |rows| convert(rows, to).is_err());
         // Literals of any kind arrive as texts.
         let (misfit, code) = match values.data_type() {
             from if from.is_string() => (format!("the value '{value}'"), ErrorCode::InvalidText),
@@ -64,7 +56,19 @@ pub fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> 
     })
 }
 
-fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
+/// Returns the text of the first value that `fails`. Conversion is by row, so halving finds it.
+pub(super) fn first_failing(values: &ArrayRef, fails: impl Fn(&ArrayRef) -> bool) -> String {
+    let mut rows = Arc::clone(values);
+    while rows.len() > 1 {
+        let (half, rest) = (rows.len() / 2, rows.len() - rows.len() / 2);
+        let first = rows.slice(0, half);
+        rows = if fails(&first) { first } else { rows.slice(half, rest) };
+    }
+    let value = (!rows.is_empty()).then(|| array_value_to_string(&rows, 0).ok()).flatten().unwrap_or_default();
+    value.chars().take(SHOWN_CHARS_MAX).collect()
+}
+
+pub(super) fn convert(values: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
     let from = values.data_type();
     let strictly = |values: &dyn Array, to: &DataType| {
         cast_with_options(values, to, &CastOptions { safe: false, ..CastOptions::default() })

@@ -7,10 +7,9 @@ use datafusion::common::Result as DfResult;
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_writer::ArrowWriterOptions;
 use parquet::basic::Compression;
-use parquet::file::metadata::{KeyValue, ParquetMetaData};
+use parquet::file::metadata::ParquetMetaData;
 use parquet::file::properties::WriterProperties;
 use serde::{Deserialize, Serialize};
-use shoal_formats::spelling::SPELLINGS_KEY;
 use shoal_formats::write::{CsvStyle, TypeSet, conform, json_lines, plain_schema, unique_names};
 use shoal_types::{Error, Result};
 
@@ -142,12 +141,10 @@ impl RowEncoder {
     fn new(format: &FileFormat, schema: SchemaRef) -> DfResult<Self> {
         Ok(match format {
             FileFormat::Parquet { compression } => {
-                let spellings = schema.metadata().get(SPELLINGS_KEY);
                 let properties = WriterProperties::builder()
                     .set_compression(compression.parse::<Compression>()?)
                     .set_max_row_group_row_count(Some(ROW_GROUP_ROWS))
-                    .set_max_row_group_bytes(Some(ROW_GROUP_BYTES))
-                    .set_key_value_metadata(spellings.map(|it| vec![KeyValue::new(SPELLINGS_KEY.into(), it.clone())]));
+                    .set_max_row_group_bytes(Some(ROW_GROUP_BYTES));
                 let numbers = schema.fields().iter().filter(|field| field.data_type().is_primitive());
                 let properties = numbers.fold(properties, |properties, field| {
                     properties

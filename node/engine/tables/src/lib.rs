@@ -19,7 +19,7 @@
 //! - [`delta_scan`] reads Delta tables with column mapping or deletion vectors.
 //! - [`csv`], [`json`] and [`workbook`] parse those formats and infer their types.
 //! - [`intake`] turns the records that are sent to a source into rows.
-//! - [`spelling`] recognises dates and numbers that a file spells in a local way.
+//! - [`spelling`] gives types to the dates and numbers that a file has as text.
 //!
 //! `docs/design/tables.md` describes the design.
 //!
@@ -41,5 +41,5 @@ pub mod workbook;
 pub fn functions() -> impl Iterator<Item = std::sync::Arc<datafusion::logical_expr::ScalarUDF>> {
     json::functions()
         .chain(json::documents::functions())
-        .chain(spelling::functions().chain([table::uuid_text()]).map(std::sync::Arc::new))
+        .chain([spelling::read_text(), table::uuid_text()].map(std::sync::Arc::new))
 }

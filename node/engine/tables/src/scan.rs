@@ -26,6 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::csv::CsvDialect;
 use crate::json::NewMembers;
+use crate::spelling::ScannedText;
 use crate::workbook::SheetRegion;
 
 pub(crate) use avro::avro_schema;
@@ -53,6 +54,8 @@ pub struct RecordScan {
     pub told: Vec<String>,
     /// Columns in which no value has been seen. The first value decides the type.
     pub unseen: Vec<String>,
+    /// The values that are decoded as text and then converted.
+    pub texts: Vec<ScannedText>,
     /// The JSON members to report if the table has no column for them.
     pub new_members: NewMembers,
 }

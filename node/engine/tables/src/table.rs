@@ -33,7 +33,6 @@ pub(crate) mod uuids;
 mod view;
 mod workbooks;
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
@@ -45,7 +44,7 @@ use shoal_types::Format;
 use crate::csv::ColumnRef;
 use crate::scan::{Compression, RecordFormat, ScanFile};
 use crate::snapshot::FileSnapshot;
-use crate::spelling::{SpelledColumn, settle_evidence};
+use crate::spelling::{ScannedText, TextColumn};
 
 pub use align::align_to_records;
 pub use align_remote::align_remote_to_records;
@@ -182,19 +181,11 @@ pub struct TypeGuesses {
     pub may_have_more: bool,
     /// The reasons why columns that look numeric are text.
     pub text_fallbacks: Vec<TextFallback>,
-    /// The text columns that spell dates or numbers.
-    pub spelled: Vec<SpelledColumn>,
+    /// The columns whose files have text that means more than text.
+    pub texts: Vec<TextColumn>,
+    /// Those that the scan converts or watches.
+    pub(crate) scanned_texts: Vec<ScannedText>,
     pub computed: ComputedColumns,
-}
-
-impl TypeGuesses {
-    /// Forgets the spelling of columns that are not text, or that the query wants as text, and settles the others.
-    fn keep_spelled_texts(&mut self, schema: &Schema, told: &ReadOptions, has_numbers_as_text: bool) {
-        let types: HashMap<_, _> = schema.fields().iter().map(|field| (field.name(), field.data_type())).collect();
-        let applies = |it: &SpelledColumn| types.get(&it.name).is_some_and(|of| it.applies_to(of));
-        self.spelled.retain(|it| !told.csv.is_all_text && applies(it) && !self.told.contains(&it.name));
-        settle_evidence(&mut self.spelled, has_numbers_as_text);
-    }
 }
 
 /// The way a table's files are scanned.

@@ -42,6 +42,9 @@ pub fn sql_type(name: &str) -> Result<DataType> {
             [] => DataType::Decimal128(18, 3),
             [Ok(precision @ 1..=38)] => DataType::Decimal128(*precision, 0),
             [Ok(precision @ 1..=38), Ok(scale)] if scale <= precision => DataType::Decimal128(*precision, *scale as i8),
+            [Ok(precision @ 39..=76), Ok(scale)] if scale <= precision => {
+                DataType::Decimal256(*precision, *scale as i8)
+            }
             _ => return Err(unknown()),
         },
         _ => return Err(unknown()),

@@ -297,7 +297,7 @@ fn iso_date(text: &[u8]) -> Option<NaiveDate> {
 }
 
 /// Parses `YYYY-MM-DD HH:MM` with optional seconds and up to nine fractional digits. `T` may replace the space.
-fn iso_timestamp(text: &[u8]) -> Option<NaiveDateTime> {
+pub fn iso_timestamp(text: &[u8]) -> Option<NaiveDateTime> {
     let (day, time) = text.split_at_checked(10)?;
     let [b'T' | b' ', h1, h2, b':', m1, m2, rest @ ..] = time else { return None };
     let (second, nanosecond) = match rest {

@@ -14,7 +14,7 @@ pub struct WrittenDate {
     separator: char,
     pub time: Option<NaiveTime>,
     pub is_iso: bool,
-    /// The seconds by which an ISO time is ahead of UTC, if it says so.
+    /// The seconds by which the time is ahead of UTC, if it says so.
     pub offset: Option<i32>,
     /// Another time zone or other text follows the time. The value is a date, but not one that can be read here.
     pub has_more: bool,
@@ -46,13 +46,8 @@ impl WrittenDate {
             }
         };
         let is_iso = separator == '-' && parts.map(DatePiece::digits) == [4, 2, 2];
-        let offset = offset(more).filter(|_| is_iso);
+        let offset = offset(more);
         Some(Self { parts, separator, time, is_iso, offset, has_more: !more.is_empty() && offset.is_none() })
-    }
-
-    /// Returns the day as it is written, whatever the offset.
-    pub fn without_time(&self) -> Self {
-        Self { time: None, offset: None, ..*self }
     }
 
     /// Whether the parts are numbers with no year of four digits in front.
@@ -120,6 +115,14 @@ fn separator(text: &str) -> Option<(char, &str)> {
     Some((mark, rest.strip_prefix(' ').unwrap_or(rest)))
 }
 
+/// Parses a time of day without a date, such as `9:05:00` or `9:05 PM`.
+pub fn time_of_day(text: &str) -> Option<NaiveTime> {
+    let text = text.trim_ascii();
+    // `2:1` is a score.
+    let has_minutes = text.split(':').nth(1)?.bytes().take_while(u8::is_ascii_digit).count() == 2;
+    time(text).filter(|(_, more)| has_minutes && more.is_empty()).map(|(time, _)| time)
+}
+
 /// Parses `8:30`, `08:30:15.250` or `9:05 PM`. Also returns what follows.
 fn time(text: &str) -> Option<(NaiveTime, &str)> {
     let (clock, half) =
@@ -159,7 +162,9 @@ fn offset(text: &str) -> Option<i32> {
 
 /// Returns an ISO time without its offset, and any other text as it is.
 pub fn without_offset(text: &str) -> &str {
-    if text.len() <= "2026-01-31".len() || WrittenDate::parse(text).is_none_or(|date| date.offset.is_none()) {
+    if text.len() <= "2026-01-31".len()
+        || WrittenDate::parse(text).is_none_or(|date| !date.is_iso || date.offset.is_none())
+    {
         return text;
     }
     let text = text.trim_ascii();
@@ -220,7 +225,8 @@ mod tests {
             assert_eq!(moment.unwrap().to_string(), "2026-01-06 04:30:00");
             assert_eq!(without_offset(&text), "2026-01-05T23:30:00");
         }
-        assert!(WrittenDate::parse("01/20/2026 8:30 +0100").unwrap().has_more);
+        assert_eq!(WrittenDate::parse("01/20/2026 8:30 +0100").unwrap().offset, Some(3600));
+        assert!(WrittenDate::parse("01/20/2026 8:30 EST").unwrap().has_more);
     }
 
     proptest! {

@@ -1,10 +1,9 @@
-//! Parses numbers as people write them: `1,234.50`, `1.250,40`, `1'000`, `($12.00)`.
+//! Parses numbers as people write them: `1,234.50`, `1.250,40`, `1'000`, `+9.50`, `12.50-`, `850.`.
 
 use super::Spelling;
 use crate::csv::values::{DecimalMark, float};
 
-/// A `DOUBLE` holds every whole number of this many digits.
-const DIGITS_MAX: usize = 15;
+const MINUS_SIGNS: [char; 3] = ['-', '−', '–'];
 
 /// Marks that stand between thousands whatever the decimal mark is.
 const SPACES: [char; 5] = [' ', '\u{a0}', '\u{202f}', '\'', '’'];
@@ -26,27 +25,33 @@ pub fn strip_unit(text: &str) -> (&str, bool) {
     }
 }
 
-/// Whether a number has marks that a plain one lacks. Telephone numbers and IP addresses do not count.
-pub fn is_marked(text: &str, has_points: bool) -> bool {
-    let points = text.matches('.').count();
-    text.contains(',')
-        || text.contains(&SPACES[1..])
-        || points == 2
-        || points == 1 && (!has_points || text.contains(' '))
+/// Whether a text that can be read as a number may also be a telephone number or an IP address.
+pub fn may_be_code(text: &str) -> bool {
+    let has_only = |marks: &str| text.chars().all(|sign| sign.is_ascii_digit() || marks.contains(sign));
+    text.contains(['+', ' ']) && has_only("+ ") || text.matches('.').count() == 3 && has_only(".")
 }
 
 /// Reads a number whose thousands are set apart by the other mark, by a space or by an apostrophe.
 pub fn read(text: &str, spelling: Spelling) -> Option<f64> {
-    let as_programs_write =
-        || float(text, DecimalMark::Point).filter(|it| it.is_finite() && spelling != Spelling::DecimalComma);
-    standardize(text, spelling).and_then(|digits| digits.parse().ok()).or_else(as_programs_write)
+    let mark = if spelling == Spelling::DecimalComma { DecimalMark::Comma } else { DecimalMark::Point };
+    let without_marks = || float(&standardize(text, spelling)?, DecimalMark::Point);
+    float(text, mark).or_else(without_marks).filter(|number| !number.is_nan())
 }
 
-/// Returns the digits of such a number, with a decimal point.
+/// Returns such a number in the notation of programs.
 pub fn standardize(text: &str, spelling: Spelling) -> Option<String> {
     let (decimal, thousands) = if spelling == Spelling::DecimalComma { (',', '.') } else { ('.', ',') };
-    let unsigned = text.strip_prefix('-').unwrap_or(text);
-    let (whole, fraction) = unsigned.split_once(decimal).unwrap_or((unsigned, "0"));
+    let (sign, unsigned) = match text.strip_prefix(MINUS_SIGNS).or_else(|| text.strip_suffix(MINUS_SIGNS)) {
+        Some(unsigned) => ("-", unsigned),
+        None => ("", text.strip_prefix('+').unwrap_or(text)),
+    };
+    let (digits, exponent) = unsigned.split_at(unsigned.find(['e', 'E']).unwrap_or(unsigned.len()));
+    let (whole, fraction) = match digits.split_once(decimal) {
+        None => (digits, None),
+        Some((whole, "")) if decimal == '.' => (whole, Some("0")),
+        Some(("", fraction)) => ("0", Some(fraction)),
+        Some((whole, fraction)) => (whole, Some(fraction)),
+    };
     let groups: Vec<&str> = whole.split(|sign| sign == thousands || SPACES.contains(&sign)).collect();
     let is_digits = |digits: &&str| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
     let is_grouped = match &groups[..] {
@@ -60,11 +65,12 @@ pub fn standardize(text: &str, spelling: Spelling) -> Option<String> {
         }
         [] => false,
     };
-    let whole = groups.concat();
-    if !is_grouped || !groups.iter().all(is_digits) || !is_digits(&fraction) || whole.len() > DIGITS_MAX {
+    if !is_grouped || !groups.iter().chain(&fraction).all(is_digits) {
         return None;
     }
-    Some(format!("{}{whole}.{fraction}", &text[..text.len() - unsigned.len()]))
+    let point = if fraction.is_some() { "." } else { "" };
+    let standard = [sign, &groups.concat(), point, fraction.unwrap_or_default(), exponent].concat();
+    (exponent.is_empty() || float(&standard, DecimalMark::Point).is_some()).then_some(standard)
 }
 
 #[cfg(test)]
@@ -82,6 +88,14 @@ mod tests {
             ("12,5", None, Some(12.5)),
             ("-1'234.5", Some(-1234.5), None),
             ("12,34,567", Some(1_234_567.0), None),
+            ("+9.50", Some(9.5), None),
+            ("−2,5", None, Some(-2.5)),
+            ("1.250,40-", None, Some(-1250.4)),
+            ("850.", Some(850.0), None),
+            ("1.e-05", Some(0.00001), None),
+            ("12E5", None, None),
+            (".", None, None),
+            ("-5-", None, None),
             ("01220", None, None),
             ("10.0.0.1", None, None),
         ] {

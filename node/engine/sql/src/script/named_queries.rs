@@ -85,7 +85,7 @@ impl NamedQueries {
         }
         self.forget(name);
         self.copies.insert(name.clone(), *says_temp);
-        query.sql = format!("{}\n{KEEP_SPELLINGS}", query.sql);
+        query.sql = format!("{}\n{TEMPORARY_TABLE}", query.sql);
         Ok(Some(TableCopy { name: name.clone(), query, varies: *varies }))
     }
 
@@ -332,8 +332,8 @@ pub enum NamingOutcome {
     Dropped,
 }
 
-/// The end of a query whose texts are to spell dates and numbers in its copy as they do in their files.
-pub const KEEP_SPELLINGS: &str = "/*+ temporary table */";
+/// The end of a query whose rows become a temporary table of a script.
+pub const TEMPORARY_TABLE: &str = "/*+ temporary table */";
 
 /// Keywords that may precede a query.
 const ABOUT: [&str; 7] = ["EXPLAIN", "ANALYZE", "VERBOSE", "SUMMARIZE", "DESCRIBE", "DESC", "TABLE"];

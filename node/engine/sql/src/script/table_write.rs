@@ -8,7 +8,7 @@
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 
-use super::{Cursor, KEEP_SPELLINGS, ScriptStatement};
+use super::{Cursor, ScriptStatement};
 use crate::dialect::ShoalDialect;
 use crate::table_name::quoted_text;
 use crate::table_statement::is_alias_of_target;
@@ -35,10 +35,10 @@ impl TableWrite {
         ScriptStatement { sql: format!("{}{} {}", self.before, quoted_text(folder), self.behind), line: self.line }
     }
 
-    /// Returns the statement that makes the table anew, of the rows that it has, and with their spellings.
+    /// Returns the statement that makes the table anew, of the rows that it has.
     #[must_use]
     pub fn copying_table(&self) -> Self {
-        let behind = format!("AS FROM \"{}\"\n{KEEP_SPELLINGS}", self.name.replace('"', "\"\""));
+        let behind = format!("AS FROM \"{}\"", self.name.replace('"', "\"\""));
         Self { creates: true, before: "CREATE TABLE ".into(), behind, ..self.clone() }
     }
 

@@ -96,7 +96,7 @@ fn is_default(value: &Expr) -> bool {
 }
 
 /// Returns the digits of a literal that [`prepare_values`] has marked as a number.
-pub(super) fn marked_number(value: &Expr) -> Option<&str> {
+fn marked_number(value: &Expr) -> Option<&str> {
     match value {
         Expr::Value(value) if let Value::DoubleQuotedString(digits) = &value.value => Some(digits),
         _ => None,

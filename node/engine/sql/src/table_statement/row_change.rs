@@ -98,17 +98,6 @@ impl RowChange {
         })
     }
 
-    /// Whether it may give a value to the column of this name.
-    pub fn may_assign(&self, column: &str) -> bool {
-        let is_by_position = |it: &ChangeClause| matches!(it.effect, ClauseEffect::Assign(NewValues::ByPosition(_)));
-        self.assigns_column(column) || self.clauses.iter().any(is_by_position)
-    }
-
-    /// Whether it is an UPDATE without a condition.
-    pub fn updates_all_rows(&self) -> bool {
-        self.assigns() && self.source.is_none() && self.clauses.iter().all(|clause| clause.condition.is_none())
-    }
-
     /// Whether a clause has `*`.
     pub fn has_star(&self) -> bool {
         self.clauses.iter().any(|clause| clause.effect == ClauseEffect::Assign(NewValues::FromSource))

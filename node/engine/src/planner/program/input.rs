@@ -185,6 +185,7 @@ impl InputPlanner<'_> {
             limit: None,
             told: Vec::new(),
             unseen: Vec::new(),
+            texts: Vec::new(),
             new_members: NewMembers::None,
         };
         let schema = pieces_schema();

@@ -1,115 +1,181 @@
-//! Follows spelled columns through a plan, to know which of them an expression passes on.
+//! Tells which columns of tables an expression passes on.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
+use arrow::datatypes::DataType;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchema, Result as DfResult, TableReference};
 use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan, Subquery};
-use shoal_arrow::function_names::{DECIMAL_COMMA, JSON_DELETE, JSON_DOCUMENT, JSON_EXTRACT, JSON_MERGE};
+use shoal_arrow::function_names::{JSON_DELETE, JSON_DOCUMENT, JSON_EXTRACT, JSON_MERGE};
 use shoal_arrow::walk::{Walk, WalkPlan};
-use shoal_tables::spelling::{PlainFunction, is_reader};
+use shoal_tables::spelling::{READ_TEXT, TextColumn, TextMeaning};
 
-use super::SpelledOrigin;
+/// Functions that return one of their arguments, or a document that they make of them.
+const CHOOSERS: [&str; 9] =
+    ["coalesce", "nvl", "ifnull", "nullif", "greatest", "least", JSON_MERGE, JSON_DELETE, JSON_EXTRACT];
 
-/// The indexes of the spelled columns whose values an expression or a column has.
-pub(super) type Origins = BTreeSet<usize>;
+/// Functions that return their first argument at some row, or a list of it, or a part of that, or that trim or read it.
+const PICKERS: [&str; 14] = [
+    "first_value",
+    "last_value",
+    "nth_value",
+    "any_value",
+    "lag",
+    "lead",
+    "mode",
+    "min",
+    "max",
+    "array_agg",
+    "array_element",
+    "array_sort",
+    "btrim",
+    READ_TEXT,
+];
 
-/// The index of each spelled column that a pass follows, by its table and its name.
-pub(super) type FollowedColumns = HashMap<TableReference, HashMap<String, usize>>;
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Origin {
+    /// A column of a file, unchanged.
+    Loaded,
+    Document,
+    /// The index of a typed or undecided text column.
+    Text(usize),
+}
 
-/// Functions that return one of their arguments.
-const CHOOSERS: [&str; 4] = ["coalesce", "nvl", "ifnull", "nullif"];
+pub(super) type Origins = BTreeSet<Origin>;
 
-/// Aggregates and window functions that return their first argument at some row.
-const PICKERS: [&str; 7] = ["first_value", "last_value", "nth_value", "any_value", "lag", "lead", "mode"];
+/// The columns that a pass follows.
+#[derive(Default)]
+pub(super) struct ColumnOrigins<'a> {
+    /// Each with whether the query expects it to be typed.
+    texts: Vec<(&'a TextColumn, bool)>,
+    by_column: HashMap<(&'a TableReference, &'a str), Origins>,
+    loaded: HashSet<&'a TableReference>,
+    marks_documents: bool,
+}
 
-/// Functions after which a text still spells what it did.
-const TIDYING: [&str; 6] = ["btrim", "ltrim", "rtrim", "upper", "lower", "replace"];
+impl<'a> ColumnOrigins<'a> {
+    pub(super) fn new(marks_documents: bool) -> Self {
+        Self { marks_documents, ..Self::default() }
+    }
+
+    pub(super) fn add_text(&mut self, table: &'a TableReference, text: &'a TextColumn, expects_types: bool) {
+        let origin = match text.meaning {
+            TextMeaning::Document => Origin::Document,
+            _ => Origin::Text(self.texts.len()),
+        };
+        self.texts.push((text, expects_types));
+        self.by_column.entry((table, &text.path[0])).or_default().insert(origin);
+    }
+
+    pub(super) fn add_loaded(&mut self, table: &'a TableReference) {
+        self.loaded.insert(table);
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.texts.is_empty() && self.loaded.is_empty() && !self.marks_documents
+    }
+
+    pub(super) fn meaning(&self, origin: Origin) -> Option<&'a TextMeaning> {
+        Some(&self.text(origin)?.0.meaning)
+    }
+
+    pub(super) fn expects_type(&self, origin: Origin) -> bool {
+        self.text(origin).is_some_and(|(_, expects_types)| expects_types)
+    }
+
+    fn text(&self, origin: Origin) -> Option<(&'a TextColumn, bool)> {
+        if let Origin::Text(at) = origin { self.texts.get(at).copied() } else { None }
+    }
+
+    fn of_scanned(&self, table: &TableReference, column: &str) -> Origins {
+        let texts = self.by_column.get(&(table, column)).into_iter().flatten().copied();
+        texts.chain(self.loaded.contains(table).then_some(Origin::Loaded)).collect()
+    }
+
+    /// Keeps the origins that a member of a struct has.
+    fn of_member(&self, mut origins: Origins, is_member: impl Fn(&str) -> bool) -> Origins {
+        origins.retain(|it| self.text(*it).is_none_or(|(text, _)| text.path[1..].iter().any(|name| is_member(name))));
+        origins
+    }
+}
 
 /// The columns that the expressions of a node can name.
-#[derive(Clone)]
 pub(super) struct OriginScope<'a> {
+    pub known: &'a ColumnOrigins<'a>,
     pub schema: DFSchema,
     pub columns: HashMap<Column, Origins>,
     /// The columns of the queries around a subquery.
-    pub outer: HashMap<Column, Origins>,
+    outer: HashMap<Column, Origins>,
     /// The first column of each subquery in the node's expressions.
     pub subqueries: Vec<(Subquery, Origins)>,
-    /// Whether `min`, `max` and their kin pass a column on. They do unless they read it.
-    pub follows_extremes: bool,
-    /// The origin of the texts that are marked as documents, if they are followed.
-    pub documents: Option<usize>,
-    /// The followed columns, if their values are also followed where no reader does: into lists, structs and `trim`.
-    pub derived_from: Option<&'a [SpelledOrigin]>,
 }
 
-impl OriginScope<'_> {
+impl<'a> OriginScope<'a> {
     /// `inputs` has the origins of the columns of each of the node's inputs.
-    pub(super) fn of(node: &LogicalPlan, inputs: &[Vec<Origins>], outer: &HashMap<Column, Origins>) -> Self {
+    pub(super) fn of(
+        node: &LogicalPlan,
+        inputs: &[Vec<Origins>],
+        outer: &HashMap<Column, Origins>,
+        known: &'a ColumnOrigins<'a>,
+    ) -> Self {
         let (mut schema, mut columns) = (DFSchema::empty(), HashMap::new());
         for (input, origins) in node.inputs().into_iter().zip(inputs) {
             schema.merge(input.schema());
             let all = input.schema().columns().into_iter().zip(origins.iter().cloned());
             columns.extend(all.filter(|(_, origins)| !origins.is_empty()));
         }
-        Self {
-            schema,
-            columns,
-            outer: outer.clone(),
-            subqueries: Vec::new(),
-            follows_extremes: false,
-            documents: None,
-            derived_from: None,
-        }
+        Self { known, schema, columns, outer: outer.clone(), subqueries: Vec::new() }
+    }
+
+    pub(super) fn data_type(&self, expr: &Expr) -> DataType {
+        expr.get_type(&self.schema).unwrap_or(DataType::Null)
     }
 
     pub(super) fn origins(&self, expr: &Expr) -> Origins {
-        let of_all = |exprs: &mut dyn Iterator<Item = &Expr>| exprs.flat_map(|expr| self.origins(expr)).collect();
-        match expr {
-            Expr::Column(column) => self.of_column(column),
-            Expr::OuterReferenceColumn(_, column) => self.outer.get(column).cloned().unwrap_or_default(),
-            Expr::Alias(alias) => self.origins(&alias.expr),
-            Expr::ScalarSubquery(subquery) => self.of_subquery(subquery),
+        let (name, args) = match expr {
+            Expr::Column(column) => return self.of_column(column),
+            Expr::OuterReferenceColumn(_, column) => return self.outer.get(column).cloned().unwrap_or_default(),
+            Expr::Alias(alias) => return self.origins(&alias.expr),
+            Expr::ScalarSubquery(subquery) => return self.of_subquery(subquery),
             Expr::Case(case) => {
-                of_all(&mut case.when_then_expr.iter().map(|(_, then)| then).chain(&case.else_expr).map(AsRef::as_ref))
+                let results = case.when_then_expr.iter().map(|(_, then)| then).chain(&case.else_expr);
+                return self.computed_from(results.map(AsRef::as_ref));
             }
-            _ if is_document_mark(expr) => self.documents.into_iter().collect(),
-            Expr::ScalarFunction(call)
-                if is_chooser(call.name()) || is_reader(call.name()) || call.name() == DECIMAL_COMMA =>
-            {
-                of_all(&mut call.args.iter())
+            Expr::BinaryExpr(sum) if sum.op.is_numerical_operators() => {
+                return self.of_integers([&*sum.left, &sum.right]);
             }
-            Expr::AggregateFunction(call) if PICKERS.contains(&call.func.name()) => {
-                of_all(&mut call.params.args.iter().take(1))
-            }
-            Expr::WindowFunction(call) if PICKERS.contains(&call.fun.name()) => {
-                of_all(&mut call.params.args.iter().take(1))
-            }
-            _ if self.follows_extremes => of_all(&mut chosen_among(expr).iter()),
-            _ => self.derived_from.map(|spelled| self.derived_origins(expr, spelled)).unwrap_or_default(),
-        }
-    }
-
-    /// Follows values through the calls that put them into a nested value, take them out of one, or only tidy them.
-    fn derived_origins(&self, call: &Expr, spelled: &[SpelledOrigin]) -> Origins {
-        let (name, args) = match call {
             Expr::ScalarFunction(call) => (call.name(), &call.args),
             Expr::AggregateFunction(call) => (call.func.name(), &call.params.args),
             Expr::WindowFunction(call) => (call.fun.name(), &call.params.args),
             _ => return Origins::new(),
         };
-        let mut origins: Origins = args.iter().flat_map(|arg| self.origins(arg)).collect();
-        if name == "get_field" {
-            for member in args.iter().filter_map(|arg| arg.as_literal()?.try_as_str()?) {
-                origins.retain(|at| spelled[*at].column.may_be_in_member(member));
+        match (name, &args[..]) {
+            (JSON_DOCUMENT, _) => [Origin::Document].into(),
+            ("get_field", [nested, members @ ..]) => {
+                let names = members.iter().filter_map(|member| member.as_literal()?.try_as_str()?);
+                names.fold(self.origins(nested), |all, member| self.known.of_member(all, |name| name == member))
             }
+            ("sum", _) => self.of_integers(args),
+            ("btrim", [_, _]) => Origins::new(),
+            _ if CHOOSERS.contains(&name) => self.computed_from(args),
+            _ if PICKERS.contains(&name) => self.computed_from(args.first()),
+            _ => Origins::new(),
         }
-        let is_nested = |expr: &Expr| expr.get_type(&self.schema).is_ok_and(|of| of.is_nested());
-        let keeps_values = || match name {
-            _ if name.contains("string") || name.contains("regexp") || name.contains("json") => false,
-            _ => TIDYING.contains(&name) || is_nested(call) || args.first().is_some_and(is_nested),
-        };
-        if origins.is_empty() || keeps_values() { origins } else { Origins::new() }
+    }
+
+    fn computed_from<'e>(&self, operands: impl IntoIterator<Item = &'e Expr>) -> Origins {
+        operands.into_iter().flat_map(|operand| self.origins(operand)).filter(|it| *it != Origin::Loaded).collect()
+    }
+
+    /// Follows the integers that must not be divided through sums and products.
+    fn of_integers<'e>(&self, operands: impl IntoIterator<Item = &'e Expr>) -> Origins {
+        let is_followed =
+            |it: &Origin| matches!(self.known.meaning(*it), Some(TextMeaning::Typed { division_refusal: Some(_), .. }));
+        // Following takes time in the square of an expression's depth.
+        match (0..self.known.texts.len()).map(Origin::Text).any(|it| is_followed(&it)) {
+            true => self.computed_from(operands).into_iter().filter(is_followed).collect(),
+            false => Origins::new(),
+        }
     }
 
     pub(super) fn of_subquery(&self, subquery: &Subquery) -> Origins {
@@ -124,12 +190,7 @@ impl OriginScope<'_> {
     }
 
     /// Returns the origins of the columns of the node that this is the scope of.
-    pub(super) fn outputs(
-        &self,
-        node: &LogicalPlan,
-        inputs: &[Vec<Origins>],
-        followed: &FollowedColumns,
-    ) -> Vec<Origins> {
+    pub(super) fn outputs(&self, node: &LogicalPlan, inputs: &[Vec<Origins>]) -> Vec<Origins> {
         let of_exprs = |exprs: &[Expr]| exprs.iter().map(|expr| self.origins(expr)).collect::<Vec<_>>();
         let columns = node.schema().columns();
         // The last columns are computed, and the others keep the names that they have in the inputs.
@@ -142,21 +203,23 @@ impl OriginScope<'_> {
         };
         match node {
             LogicalPlan::TableScan(scan) => {
-                let of_table = followed.get(&scan.table_name);
-                columns
-                    .iter()
-                    .map(|column| of_table.and_then(|it| it.get(&column.name)).copied().into_iter().collect())
-                    .collect()
+                columns.iter().map(|column| self.known.of_scanned(&scan.table_name, &column.name)).collect()
             }
             LogicalPlan::Projection(projection) => of_exprs(&projection.expr),
             LogicalPlan::Distinct(Distinct::On(distinct)) => of_exprs(&distinct.select_expr),
-            LogicalPlan::Values(values) if self.documents.is_some() => {
+            LogicalPlan::Values(values) if self.known.marks_documents => {
                 let at_place = |at: usize| values.values.iter().filter_map(move |row| row.get(at));
                 (0..columns.len()).map(|at| at_place(at).flat_map(|value| self.origins(value)).collect()).collect()
             }
             LogicalPlan::Unnest(unnest) => {
-                let of_input = |at: &usize| inputs.first().and_then(|input| input.get(*at)).cloned();
-                unnest.dependency_indices.iter().map(|at| of_input(at).unwrap_or_default()).collect()
+                let of_input = |(column, at): (&Column, &usize)| {
+                    let origins = inputs.first().and_then(|input| input.get(*at)).cloned().unwrap_or_default();
+                    match unnest.struct_type_columns.contains(at) {
+                        true => self.known.of_member(origins, |name| column.name.ends_with(name)),
+                        false => origins,
+                    }
+                };
+                columns.iter().zip(&unnest.dependency_indices).map(of_input).collect()
             }
             LogicalPlan::Window(window) => ending_with(&window.window_expr),
             LogicalPlan::Aggregate(aggregate) => {
@@ -176,47 +239,12 @@ impl OriginScope<'_> {
     }
 }
 
-/// The name that stands for a table in the origin of the texts that a query casts to `jsonb`.
-pub(super) fn marked_documents() -> TableReference {
-    TableReference::bare(JSON_DOCUMENT)
-}
-
+/// Whether a plan casts a text to `jsonb`.
 pub(super) fn marks_documents(plan: &LogicalPlan) -> DfResult<bool> {
+    let is_mark = |expr: &Expr| matches!(expr, Expr::ScalarFunction(call) if call.name() == JSON_DOCUMENT);
     let stop_if = |is_found| if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue };
     let search = plan.dyn_apply_with_subqueries(|node| {
-        node.dyn_apply_expressions(|expr| expr.exists(|part| Ok(is_document_mark(part))).map(stop_if))
+        node.dyn_apply_expressions(|expr| expr.exists(|part| Ok(is_mark(part))).map(stop_if))
     });
     Ok(search? == TreeNodeRecursion::Stop)
-}
-
-fn is_document_mark(expr: &Expr) -> bool {
-    matches!(expr, Expr::ScalarFunction(call) if call.name() == JSON_DOCUMENT)
-}
-
-pub(super) fn is_chooser(function: &str) -> bool {
-    CHOOSERS.contains(&function)
-}
-
-/// Returns the operands of which a call gives the least or the greatest, or a document that it makes of them.
-fn chosen_among(call: &Expr) -> &[Expr] {
-    use PlainFunction::{NumberChoice, TextOfChoice, TimeChoice};
-    let (name, args) = match call {
-        Expr::ScalarFunction(own)
-            if matches!(PlainFunction::of(call), Some(TimeChoice | NumberChoice | TextOfChoice)) =>
-        {
-            return &own.args;
-        }
-        Expr::ScalarFunction(call) => (call.name(), &call.args),
-        Expr::AggregateFunction(call) => (call.func.name(), &call.params.args),
-        Expr::WindowFunction(call) => (call.fun.name(), &call.params.args),
-        // A key's text gets its earlier type.
-        Expr::Cast(given) if PlainFunction::of(&given.expr) == Some(TextOfChoice) => {
-            return std::slice::from_ref(&given.expr);
-        }
-        _ => return &[],
-    };
-    match name {
-        "min" | "max" | "greatest" | "least" | JSON_MERGE | JSON_DELETE | JSON_EXTRACT => args,
-        _ => &[],
-    }
 }

@@ -28,7 +28,7 @@ pub(super) async fn rewrite(
 ) -> Result<JobPlan> {
     table.snapshot.check_writable(true)?;
     let (old, schema) = (table.snapshot.metadata.schema()?, draft.metadata.schema()?);
-    // Only the query knows how a text spells its dates or numbers. The writer converts all else.
+    // Only the query knows which texts must not be cast. The writer converts all else.
     let target = |(field, source): (&FieldRef, &ColumnSource)| {
         let to = field.data_type();
         let has_type = |name| old.field_with_name(name).is_ok_and(|stored| stored.data_type() == to);

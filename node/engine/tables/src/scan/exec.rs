@@ -30,6 +30,7 @@ use super::records::RecordsDecode;
 use super::text::TextDecode;
 use super::{BatchDecoder, RecordFormat, RecordScan, ScanFile, ScanSlice};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
+use crate::spelling::TextConverter;
 use crate::workbook::read_region;
 
 /// A leaf that reads CSV, JSON lines, lines or words.
@@ -158,9 +159,11 @@ fn read_slice(
     let snapshot = Arc::clone(store.snapshot(&file.key).map_err(external)?);
     let paths = PathValues::new(&scan, &table, file)?;
     let in_files = paths.as_ref().map_or(scan.as_ref(), |paths| &paths.in_files);
+    let converter = TextConverter::new(&table, in_files)?.map(|converter| (converter, Arc::clone(&snapshot)));
+    let table = converter.as_ref().map_or(table, |(converter, _)| Arc::clone(&converter.decoded));
     if let Some(region) = &file.region {
         let schema = Arc::new(table.project(&in_files.projection)?);
-        return Ok(with_paths(read_region(store, snapshot, region.clone(), schema), paths));
+        return Ok(with_paths(with_types(read_region(store, snapshot, region.clone(), schema), converter), paths));
     }
     if let RecordFormat::Orc { has_instants } = scan.reader {
         let schema = Arc::new(table.project(&in_files.projection)?);
@@ -215,7 +218,14 @@ fn read_slice(
         }
         Ok(reading.ready.pop_front().map(|batch| (batch, state)))
     });
-    Ok(with_paths(batches.boxed(), paths))
+    Ok(with_paths(with_types(batches.boxed(), converter), paths))
+}
+
+fn with_types(batches: BatchStream, converter: Option<(TextConverter, Arc<FileSnapshot>)>) -> BatchStream {
+    match converter {
+        Some((converter, file)) => batches.map(move |batch| converter.convert(&batch?, &file)).boxed(),
+        None => batches,
+    }
 }
 
 fn with_paths(batches: BatchStream, paths: Option<PathValues>) -> BatchStream {

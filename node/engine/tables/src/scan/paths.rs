@@ -38,6 +38,7 @@ impl PathValues {
             limit: scan.limit,
             told: scan.told.clone(),
             unseen: scan.unseen.clone(),
+            texts: scan.texts.clone(),
             new_members: scan.new_members.clone(),
         };
         let schema = Arc::new(table.project(&scan.projection)?);

@@ -16,7 +16,7 @@ use crate::csv::{
 };
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
-use crate::spelling::{SpellingSniffer, merge_evidence};
+use crate::spelling::TextEvidence;
 
 /// Sniffs a file's dialect and column names from its first records.
 pub(super) fn begin(
@@ -60,12 +60,7 @@ pub(super) fn sample(
 ) -> Result<()> {
     let guessed = if told.is_all_text { DataType::Utf8View } else { DataType::Null };
     let dialect = &opened.dialect;
-    let column = |_| ColumnGuess {
-        data_type: guessed.clone(),
-        text_at: None,
-        sniffer: spelling_sniffer(dialect, told),
-        typed_values: 0,
-    };
+    let column = |_| ColumnGuess { data_type: guessed.clone(), text_at: None, evidence: None };
     let mut columns: Vec<ColumnGuess> = opened.columns.iter().map(column).collect();
     let (mut records, mut rest, mut before) = (RecordParser::new(dialect), text, 0);
     while !rest.is_empty() {
@@ -75,6 +70,7 @@ pub(super) fn sample(
             records.finish();
         }
         opened.sampled_rows += records.len();
+        let earlier_types: Vec<DataType> = columns.iter().map(|column| column.data_type.clone()).collect();
         for record in 0..records.len() {
             for (at, ((column, field), name)) in
                 columns.iter_mut().zip(records.fields(record)).zip(&opened.columns).enumerate()
@@ -86,15 +82,31 @@ pub(super) fn sample(
                     continue;
                 }
                 let fallback = column.take(before + record as u64, field, &dialect.spelling);
-                if column.data_type == DataType::Utf8View {
-                    column.sniffer.see(field);
-                }
                 let Some((first, value, was)) = fallback else { continue };
                 if opened.text_fallbacks.len() < TEXT_FALLBACKS_MAX {
                     let line = lines + line_of(dialect, text, false, first).unwrap_or(1);
                     let (file, column) = (snapshot.key.clone(), name.clone());
                     opened.text_fallbacks.push(TextFallback { file, column, value, was, from, line });
                 }
+            }
+        }
+        // A column may have become text at any record, so its values are looked at again.
+        for (at, column) in
+            columns.iter_mut().enumerate().filter(|(_, it)| it.data_type.is_string() && !told.is_all_text)
+        {
+            let evidence = column.evidence.get_or_insert_with(|| {
+                let mut evidence = new_evidence(dialect, told);
+                evidence.see_type(&earlier_types[at], before as usize, None);
+                evidence
+            });
+            for record in 0..records.len() {
+                if evidence.has_given_up() {
+                    break;
+                }
+                let field =
+                    (at < records.width(record)).then(|| std::str::from_utf8(records.field(record, at)).ok()).flatten();
+                let value = field.map(|field| dialect.value(at, field)).filter(|value| !dialect.is_null(value));
+                value.into_iter().for_each(|value| evidence.see(value));
             }
         }
         before += records.len() as u64;
@@ -112,18 +124,17 @@ pub(super) fn sample(
     }
     let field = |(name, column): (&String, &ColumnGuess)| Field::new(name, column.data_type.clone(), true);
     let schema = Schema::new(opened.columns.iter().zip(&columns).map(field).collect::<Vec<_>>());
-    let spelled = opened.columns.iter().zip(columns);
-    merge_evidence(
-        &mut opened.spelled,
-        spelled.filter_map(|(name, column)| column.sniffer.finish(name, &snapshot.name)),
-    );
+    for (name, column) in opened.columns.iter().zip(columns) {
+        let Some(found) = column.evidence else { continue };
+        opened.texts.entry(vec![name.clone()]).or_insert_with(|| new_evidence(dialect, told)).merge(found);
+    }
     opened.schema = merge([(snapshot.name.as_str(), &opened.schema), (snapshot.name.as_str(), &schema)], true)?;
     Ok(())
 }
 
-/// Makes a sniffer for the text columns of a file.
-pub(super) fn spelling_sniffer(dialect: &CsvDialect, told: &CsvOptions) -> SpellingSniffer {
-    SpellingSniffer::new(told.date.as_deref().or(told.timestamp.as_deref()), told.decimal.or(dialect.evident_decimal()))
+/// Begins the evidence for a text column of a file.
+pub(super) fn new_evidence(dialect: &CsvDialect, told: &CsvOptions) -> TextEvidence {
+    TextEvidence::new(told, told.decimal.or(dialect.evident_decimal()))
 }
 
 /// The type inferred for a column so far.
@@ -131,9 +142,8 @@ struct ColumnGuess {
     data_type: DataType,
     /// The first value and its record, if that value was text. Numbers may follow it.
     text_at: Option<(u64, String)>,
-    sniffer: SpellingSniffer,
-    /// The number of values before the column became text.
-    typed_values: u64,
+    /// Set once the column is text.
+    evidence: Option<TextEvidence>,
 }
 
 impl ColumnGuess {
@@ -146,7 +156,6 @@ impl ColumnGuess {
             return Some((at, value, type_name(&widen_to_hold(&DataType::Null, text, spelling))));
         }
         if holds(&self.data_type, text, spelling) {
-            self.typed_values += 1;
             return None;
         }
         let wider = widen_to_hold(&self.data_type, text, spelling);
@@ -156,17 +165,8 @@ impl ColumnGuess {
                 self.text_at = Some((record, shorten_value(text)));
                 None
             }
-            (DataType::Utf8View, was) => {
-                self.sniffer.see_values_of(&was);
-                if was != DataType::Boolean {
-                    self.sniffer.count_earlier_values(self.typed_values);
-                }
-                Some((record, shorten_value(text), type_name(&was)))
-            }
-            _ => {
-                self.typed_values += 1;
-                None
-            }
+            (DataType::Utf8View, was) => Some((record, shorten_value(text), type_name(&was))),
+            _ => None,
         }
     }
 }
@@ -180,11 +180,10 @@ pub(super) fn share_header(opened: &mut [SampledFile]) {
         file.schema = Schema::new(
             fields.map(|(field, name)| Field::new(name, field.data_type().clone(), true)).collect::<Vec<_>>(),
         );
-        for column in &mut file.spelled {
-            if let Some(at) = file.columns.iter().position(|name| *name == column.name) {
-                column.name.clone_from(&names[at]);
-            }
-        }
+        let mut texts = std::mem::take(&mut file.texts);
+        let renamed =
+            |(old, new): (&String, &String)| Some((vec![new.clone()], texts.remove(std::slice::from_ref(old))?));
+        file.texts = file.columns.iter().zip(&names).filter_map(renamed).collect();
         file.columns.clone_from(&names);
     }
 }

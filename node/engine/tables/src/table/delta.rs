@@ -33,7 +33,7 @@ use super::{
 use crate::delta_scan::{ColumnSource, DeltaScan, DeltaScanExec, DeltaScanFile, file_schema, find_field};
 use crate::scan::ScanSlice;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
-use crate::spelling::stored_spellings;
+use crate::spelling::StoredFormat;
 
 /// The column with the index of a row's file among the table's files.
 pub const FILE_ID_COLUMN: &str = "__shoal_file";
@@ -162,15 +162,18 @@ pub(super) fn open(table: &TableSnapshot, delta: &DeltaTable, footers: &Arc<File
         statistics,
         footers: Arc::clone(footers),
     };
-    Ok(OpenTable {
+    let mut open = OpenTable {
         schema,
         statistics: of_table,
         scan_format: ScanFormat::Delta(Box::new(open)),
         snapshots: table.snapshots.clone(),
         splits,
-        guesses: TypeGuesses { computed, spelled: stored_spellings(&logical), ..TypeGuesses::default() },
+        guesses: TypeGuesses { computed, ..TypeGuesses::default() },
         paths: PathColumns::default(),
-    })
+    };
+    let formats: Vec<_> = logical.fields().iter().filter_map(|field| StoredFormat::of_column(field)).collect();
+    open.apply_stored_formats(table, &formats);
+    Ok(open)
 }
 
 impl OpenTable {

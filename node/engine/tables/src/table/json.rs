@@ -1,23 +1,18 @@
 //! Infers the schema of JSON files from samples.
 
-mod nested_texts;
+mod text_sampler;
 
-use std::collections::HashSet;
+use std::collections::btree_map::Entry;
 
 use arrow::datatypes::{DataType, Field, Schema};
-use indexmap::IndexMap;
 use shoal_types::Result;
 
-use self::nested_texts::NestedTexts;
+use self::text_sampler::sample_texts;
 use super::records::{SampledFile, bad};
 use crate::csv::{ColumnRef, CsvOptions};
-use crate::json::{InferredType, JsonParser, JsonReadError, JsonType, ObjectFinder, has_lines, infer_sample};
+use crate::json::{InferredType, JsonReadError, has_lines, infer_sample};
 use crate::scan::encoding_hint;
 use crate::snapshot::FileSnapshot;
-use crate::spelling::{SpellingSniffer, merge_evidence};
-
-/// After this many rows, texts are sniffed only while some member may still be dates or numbers.
-const SNIFFED_ROWS_MIN: usize = 200;
 
 /// Widens a file's schema to hold a sample, the `first` or a later one. The sample may end inside an object.
 pub(super) fn sample(
@@ -58,50 +53,11 @@ pub(super) fn sample(
     }
     opened.sampled_rows += rows;
     opened.schema = InferredType::of_columns(&opened.schema).and(kind).schema();
-    let mut sniffers = IndexMap::new();
-    let mut with_numbers = HashSet::new();
-    // A sample may end inside an object, and the scan reports what else is wrong.
-    let mut nested = NestedTexts { told, sniffers: IndexMap::new() };
-    let _ = sniff_texts(sample, &mut nested, &mut sniffers, &mut with_numbers);
-    for (_, sniffer) in sniffers.iter_mut().filter(|(name, _)| with_numbers.contains(*name)) {
-        sniffer.see_values_of(&DataType::Float64);
-    }
-    let spelled = sniffers.into_iter().filter_map(|(name, sniffer)| sniffer.finish(&name, &snapshot.name));
-    merge_evidence(&mut opened.spelled, spelled);
-    merge_evidence(&mut opened.spelled, nested.finish(&snapshot.name));
-    Ok(())
-}
-
-/// Shows the texts among the members of each row to a sniffer for that member, and notes those with numbers.
-fn sniff_texts(
-    sample: &[u8],
-    nested: &mut NestedTexts<'_>,
-    sniffers: &mut IndexMap<String, SpellingSniffer>,
-    with_numbers: &mut HashSet<String>,
-) -> Result<(), JsonReadError> {
-    let (mut objects, mut at, told) = (ObjectFinder::default(), 0, nested.told);
-    for rows in 0.. {
-        let is_decided = rows >= SNIFFED_ROWS_MIN && sniffers.values().all(SpellingSniffer::has_given_up);
-        let Some(start) = objects.next(sample, at)?.filter(|_| !is_decided) else { break };
-        let mut row = JsonParser::new(&sample[start..]);
-        row.peek()?;
-        let mut next = row.object()?.map(str::to_owned);
-        while let Some(name) = next {
-            let kind = row.peek()?;
-            if kind == JsonType::String {
-                let new = || SpellingSniffer::new(told.date.as_deref(), told.decimal);
-                sniffers.entry(name).or_insert_with(new).see(row.string()?);
-            } else if matches!(kind, JsonType::Array | JsonType::Object) && rows < SNIFFED_ROWS_MIN {
-                nested.see(&mut row, &mut vec![name], 0)?;
-            } else {
-                if kind == JsonType::Number && !with_numbers.contains(&name) {
-                    with_numbers.insert(name);
-                }
-                row.skip()?;
-            }
-            next = row.next_name()?.map(str::to_owned);
+    for (path, found) in sample_texts(sample, &opened.schema, told) {
+        match opened.texts.entry(path) {
+            Entry::Occupied(known) => known.into_mut().merge(found),
+            Entry::Vacant(place) => _ = place.insert(found),
         }
-        at = start + row.at();
     }
     Ok(())
 }

@@ -32,7 +32,7 @@ pub struct ReadOptions {
     pub has_columns_of_first: bool,
     /// Keeps the columns of Parquet files apart whose names differ only in capitals.
     pub is_case_sensitive: bool,
-    /// Gives the text columns that spell dates or numbers their types.
+    /// Whether the query says `real_types => true`, and so takes no typed column for text by mistake.
     pub(crate) has_real_types: bool,
 }
 
@@ -58,7 +58,6 @@ const CSV: &[&str] = &[
     "ignore_errors",
     "encoding",
     "compression",
-    "real_types",
     "filename",
     "hive_partitioning",
 ];
@@ -72,7 +71,6 @@ const JSON: &[&str] = &[
     "ignore_errors",
     "encoding",
     "compression",
-    "real_types",
     "filename",
     "hive_partitioning",
 ];
@@ -85,7 +83,6 @@ const WORKBOOK: &[&str] = &[
     "nullstr",
     "dateformat",
     "decimal_separator",
-    "real_types",
     "filename",
     "hive_partitioning",
 ];
@@ -119,11 +116,7 @@ impl ReadOptions {
         (self.csv.header, self.csv.skipped_lines)
     }
 
-    pub fn has_thousands(&self) -> bool {
-        self.csv.thousands.is_some()
-    }
-
-    /// Whether the text columns that spell dates or numbers have their types.
+    /// Whether the query says `real_types => true`.
     pub fn has_real_types(&self) -> bool {
         self.has_real_types
     }

@@ -9,7 +9,6 @@ mod sanitize_statistics;
 pub(super) mod shared_fields;
 mod statistics;
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef, TimeUnit};
@@ -31,7 +30,7 @@ use super::{
     ComputedColumns, OpenTable, PathColumns, ReadOptions, ScanFormat, TableSnapshot, TypeGuesses, column_names, uuids,
 };
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
-use crate::spelling::{SPELLINGS_KEY, SpelledColumn, merge_evidence, spellings_of_file};
+use crate::spelling::{FILE_KEY, StoredFormat};
 
 pub(crate) use memory::{batch_rows, decoded_file_bytes, rows_that_fit};
 pub(crate) use sanitize_statistics::SanitizingReaderFactory;
@@ -53,8 +52,6 @@ struct ParquetFile {
     metadata: Arc<ParquetMetaData>,
     /// The file's columns, converted to table types.
     schema: SchemaRef,
-    /// The spellings that the file has from the query that made it.
-    spelled: Vec<SpelledColumn>,
 }
 
 pub(super) async fn open(
@@ -65,11 +62,7 @@ pub(super) async fn open(
     let open = |snapshot: FileSnapshot| async move {
         let metadata = footer(&snapshot, store, footers).await?;
         let schema = Arc::new(columns(&snapshot, &metadata, &table.reference.options)?);
-        let mut keys = metadata.file_metadata().key_value_metadata().into_iter().flatten();
-        let recorded = keys.find(|it| it.key == SPELLINGS_KEY).and_then(|it| Some((it.key.clone(), it.value.clone()?)));
-        let spelled =
-            spellings_of_file(&Schema::new_with_metadata(schema.fields().clone(), HashMap::from_iter(recorded)));
-        Ok::<_, Error>(ParquetFile { metadata, schema, spelled })
+        Ok::<_, Error>(ParquetFile { metadata, schema })
     };
     let files: Vec<ParquetFile> = stream::iter(table.snapshots.clone())
         .map(open)
@@ -106,10 +99,12 @@ pub(super) async fn open(
     let namesakes = || ComputedColumns::of_files(&schema, files.iter().map(|file| file.schema.as_ref()));
     let computed = if told.is_case_sensitive { ComputedColumns::default() } else { namesakes() }
         .with_uuids(files.iter().flat_map(|file| uuids::in_parquet(file.metadata.file_metadata().schema_descr())));
-    let mut guesses = TypeGuesses { computed, ..TypeGuesses::default() };
-    merge_evidence(&mut guesses.spelled, files.iter().flat_map(|file| file.spelled.iter().cloned()));
-    guesses.keep_spelled_texts(&schema, told, true);
-    let open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths };
+    let guesses = TypeGuesses { computed, ..TypeGuesses::default() };
+    let mut open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths };
+    let keys = files.iter().flat_map(|file| file.metadata.file_metadata().key_value_metadata()).flatten();
+    let formats =
+        keys.filter(|it| it.key == FILE_KEY).flat_map(|it| &it.value).flat_map(|it| StoredFormat::of_file(it));
+    open.apply_stored_formats(table, &formats.collect::<Vec<_>>());
     Ok(open.with_paths(table, |name| files.iter().all(|file| file.schema.column_with_name(name).is_some())))
 }
 

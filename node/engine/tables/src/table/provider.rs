@@ -223,6 +223,7 @@ impl MeshTable {
                     limit,
                     told: self.table.guesses.told.clone(),
                     unseen: self.table.guesses.unseen.clone(),
+                    texts: self.table.guesses.scanned_texts.clone(),
                     new_members: self.new_members(wanted),
                 };
                 let statistics = self.table.statistics.clone().project(Some(&wanted));

@@ -1,5 +1,6 @@
 //! Opens CSV, JSON and text tables: infers the schema from samples, and finds the splits.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ use crate::csv::{CsvDialect, separator};
 use crate::json::complete;
 use crate::scan::{Compression, Encoding, RecordEnd, RecordFormat, RecordSyntax, ScanFile, read_prefix};
 use crate::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
-use crate::spelling::{SpelledColumn, merge_evidence};
+use crate::spelling::{LeafPath, TableEvidence, TextEvidence, leaves};
 
 /// Types are inferred from this many bytes at the start of a split.
 const SAMPLE_BYTES: usize = 512 << 10;
@@ -54,7 +55,8 @@ pub(super) struct SampledFile {
     /// The file cannot be split.
     pub(super) is_one: bool,
     pub(super) text_fallbacks: Vec<TextFallback>,
-    pub(super) spelled: Vec<SpelledColumn>,
+    /// What the samples show about the values that are text.
+    pub(super) texts: BTreeMap<LeafPath, TextEvidence>,
     compression: Compression,
     encoding: Encoding,
     /// The first sample covered the whole file.
@@ -158,23 +160,45 @@ pub(super) async fn open(
     let splits = opened.iter().flat_map(|file| file.splits.iter().copied()).collect();
     let scan_format = ScanFormat::Records { reader, files };
     guesses.computed = ComputedColumns::of_files(&schema, opened.iter().map(|file| &file.schema));
-    merge_evidence(&mut guesses.spelled, opened.iter_mut().flat_map(|file| std::mem::take(&mut file.spelled)));
-    // The value that made a column text may have been in no sample.
-    for fallback in table.corrections.iter().flat_map(|correction| &correction.text_fallbacks) {
-        let mut files = table.snapshots.iter().zip(&opened);
-        if let Some((snapshot, file)) = files.find(|(snapshot, _)| snapshot.key == fallback.file) {
-            let mut sniffer = csv::spelling_sniffer(&file.dialect, &told.csv);
-            sniffer.see_values_of(&fallback.earlier_type());
-            sniffer.count_earlier_values(u64::from(fallback.earlier_type() != DataType::Boolean));
-            sniffer.see(&fallback.value);
-            merge_evidence(&mut guesses.spelled, sniffer.finish(&fallback.column, &snapshot.name));
-        }
-    }
-    guesses.keep_spelled_texts(&schema, told, false);
+    let evidence = collect_evidence(table, &schema, &mut opened, reader == RecordFormat::Json);
     guesses.text_fallbacks = opened.into_iter().flat_map(|file| file.text_fallbacks).collect();
     guesses.text_fallbacks.extend(table.corrections.iter().flat_map(|correction| correction.text_fallbacks.clone()));
     let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
-    Ok(OpenTable { schema: Arc::new(schema), statistics, scan_format, snapshots, splits, guesses, paths })
+    let mut open = OpenTable { schema: Arc::new(schema), statistics, scan_format, snapshots, splits, guesses, paths };
+    if matches!(reader, RecordFormat::Csv | RecordFormat::Json) {
+        open.infer_text_types(table, evidence);
+    }
+    Ok(open)
+}
+
+/// Merges what the files show about each text of the table, also those files in which it has another type.
+fn collect_evidence(
+    table: &TableSnapshot,
+    schema: &Schema,
+    opened: &mut [SampledFile],
+    is_json: bool,
+) -> TableEvidence {
+    let (options, mut evidence) = (&table.reference.options.csv, TableEvidence::default());
+    let texts = leaves(schema).into_iter().filter(|(.., of)| of.is_string() || of.is_decimal());
+    let texts: BTreeSet<LeafPath> = texts.map(|(_, path, _)| path).collect();
+    for (at, (snapshot, file)) in table.snapshots.iter().zip(opened).enumerate() {
+        let mut types: BTreeMap<_, _> = leaves(&file.schema).into_iter().map(|(_, path, of)| (path, of)).collect();
+        types.retain(|path, _| texts.contains(path));
+        // A scan may have found members that no sample had.
+        texts.iter().filter(|_| at == 0).for_each(|path| _ = types.entry(path.clone()).or_insert(DataType::Null));
+        for (path, data_type) in types {
+            let mut found = file.texts.remove(&path).unwrap_or_else(|| {
+                let mut empty = csv::new_evidence(&file.dialect, options);
+                empty.is_quoted = is_json;
+                empty
+            });
+            if !data_type.is_string() {
+                found.see_type(&data_type, file.sampled_rows, Some(file.dialect.spelling.decimal));
+            }
+            evidence.add(path, &snapshot.name, found);
+        }
+    }
+    evidence
 }
 
 impl TableOpener<'_> {
@@ -190,7 +214,7 @@ impl TableOpener<'_> {
             schema: Schema::empty(),
             is_one: false,
             text_fallbacks: Vec::new(),
-            spelled: Vec::new(),
+            texts: BTreeMap::new(),
             compression: first.compression,
             encoding: first.encoding,
             is_known: first.is_whole,

@@ -19,6 +19,7 @@ use shoal_types::{Error, QuerySource, Result, wire};
 
 use super::TextFallback;
 use super::types::merge;
+use crate::spelling::LateValues;
 
 /// Corrections are kept for this many queries. The oldest is evicted.
 const QUERIES_MAX: usize = 256;
@@ -31,17 +32,23 @@ pub struct SchemaCorrection {
     columns: Vec<u8>,
     /// The reasons why some of the columns are text.
     pub text_fallbacks: Vec<TextFallback>,
+    /// The texts that did not fit the type of their column.
+    pub late_values: Vec<LateValues>,
 }
 
 impl SchemaCorrection {
     fn new(file: &str, columns: &Schema, text_fallbacks: Vec<TextFallback>) -> Result<Self> {
         let columns = encode_schema(columns).map_err(|error| Error::bug(error.strip_backtrace()))?;
-        Ok(Self { file: file.to_owned(), columns, text_fallbacks })
+        Ok(Self { file: file.to_owned(), columns, text_fallbacks, late_values: Vec::new() })
     }
 
     /// Encodes a correction as the notes of an error.
     pub(crate) fn notes(file: &str, columns: &Schema, text_fallbacks: Vec<TextFallback>) -> Result<Bytes> {
         wire::encode(&Self::new(file, columns, text_fallbacks)?)
+    }
+
+    pub(crate) fn notes_of_late_values(file: &str, late_values: Vec<LateValues>) -> Result<Bytes> {
+        wire::encode(&Self { late_values, ..Self::new(file, &Schema::empty(), Vec::new())? })
     }
 
     /// Returns the narrowest types that the columns need.
@@ -74,7 +81,9 @@ impl SchemaCorrections {
                 };
                 let new: Vec<TextFallback> = correction.text_fallbacks.into_iter().filter(is_new).collect();
                 text_fallbacks.extend(new);
-                *known = SchemaCorrection::new(&correction.file, &both, text_fallbacks)?;
+                let late_values = [std::mem::take(&mut known.late_values), correction.late_values].concat();
+                *known =
+                    SchemaCorrection { late_values, ..SchemaCorrection::new(&correction.file, &both, text_fallbacks)? };
             }
             None => corrections.push(correction),
         }

@@ -1,8 +1,8 @@
 //! Computes the columns that a table has otherwise than its files.
 //!
 //! ```text
-//! files:  id (16 bytes)         Photo, photo                        day ('01/20/2026')
-//! table:  uuid_text(id) AS id   coalesce(Photo, photo) AS Photo     spelled_date(day, …) AS day
+//! files:  id (16 bytes)         Photo, photo                        day (text with a stored format)
+//! table:  uuid_text(id) AS id   coalesce(Photo, photo) AS Photo     read_text(day, …) AS day
 //! ```
 
 use std::collections::{HashMap, HashSet};
@@ -19,6 +19,7 @@ use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, ident};
 
 use super::supertype::supertype;
 use super::uuids::uuid_text;
+use crate::spelling::Reading;
 
 /// The columns of a table that are computed from those of its files.
 #[derive(Debug, Default)]
@@ -26,6 +27,8 @@ pub struct ComputedColumns {
     uuids: HashSet<String>,
     /// The texts whose trailing spaces do not count.
     padded: HashSet<String>,
+    /// The texts with a stored format.
+    readings: HashMap<String, Reading>,
     /// Groups of names that differ only in capitals and are one column.
     namesakes: Vec<Vec<String>>,
     /// Those of the names that the query writes. A group without any goes by its first.
@@ -60,6 +63,10 @@ impl ComputedColumns {
         self
     }
 
+    pub(crate) fn read_as(&mut self, column: &str, reading: Reading) {
+        self.readings.insert(column.to_owned(), reading);
+    }
+
     pub(crate) fn hide(&mut self, column: String) {
         self.hidden = Some(column);
     }
@@ -82,7 +89,11 @@ impl ComputedColumns {
         convert: impl Fn(&str) -> Option<Expr>,
     ) -> DfResult<Arc<dyn TableProvider>> {
         let schema = table.schema();
-        let value = |field: &FieldRef| match convert(field.name()) {
+        let mut read = HashMap::new();
+        for (column, reading) in &self.readings {
+            read.insert(column, reading.call(ident(column), Some(column))?);
+        }
+        let value = |field: &FieldRef| match convert(field.name()).or_else(|| read.get(field.name()).cloned()) {
             Some(converted) => converted,
             None if self.uuids.contains(field.name()) => uuid_text().call(vec![ident(field.name())]),
             None if self.padded.contains(field.name()) => rtrim(vec![ident(field.name())]),

@@ -13,7 +13,7 @@ use super::{ComputedColumns, OpenTable, PathColumns, ScanFormat, TableSnapshot, 
 use crate::csv::CsvDialect;
 use crate::scan::{Compression, Encoding, RecordFormat, ScanFile};
 use crate::snapshot::SnapshotStore;
-use crate::spelling::merge_evidence;
+use crate::spelling::TableEvidence;
 use crate::workbook::{SheetSummary, summarize};
 
 pub(super) async fn open(table: &TableSnapshot, store: &Arc<SnapshotStore>) -> Result<OpenTable> {
@@ -28,8 +28,9 @@ pub(super) async fn open(table: &TableSnapshot, store: &Arc<SnapshotStore>) -> R
     let computed = ComputedColumns::of_files(&schema, summaries.iter().map(|summary| &summary.schema));
     let (mut guesses, mut files, mut splits) =
         (TypeGuesses { computed, ..TypeGuesses::default() }, Vec::new(), Vec::new());
-    for (snapshot, SheetSummary { region, spelled, text_fallbacks, .. }) in table.snapshots.iter().zip(summaries) {
-        merge_evidence(&mut guesses.spelled, spelled);
+    let mut evidence = TableEvidence::default();
+    for (snapshot, SheetSummary { region, texts, text_fallbacks, .. }) in table.snapshots.iter().zip(summaries) {
+        texts.into_iter().for_each(|(name, found)| evidence.add(vec![name], &snapshot.name, found));
         guesses.text_fallbacks.extend(text_fallbacks);
         splits.push(Split { file: files.len(), start: 0, end: snapshot.bytes });
         files.push(ScanFile {
@@ -42,8 +43,9 @@ pub(super) async fn open(table: &TableSnapshot, store: &Arc<SnapshotStore>) -> R
             region: Some(region),
         });
     }
-    guesses.keep_spelled_texts(&schema, &table.reference.options, true);
     let scan_format = ScanFormat::Records { reader: RecordFormat::Workbook, files };
     let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
-    Ok(OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths })
+    let mut open = OpenTable { schema, statistics, scan_format, snapshots, splits, guesses, paths };
+    open.infer_text_types(table, evidence);
+    Ok(open)
 }

@@ -11,9 +11,10 @@ use super::limits::check_top_rows;
 use super::sheet::{Row, Workbook, WorkbookFault, with_bytes};
 use super::title::{TOP_ROWS, reject_title};
 use super::{CellRange, SheetRegion};
+use crate::csv::values::DecimalMark;
 use crate::csv::{CsvOptions, shorten_value, type_name};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
-use crate::spelling::{SpelledColumn, SpellingSniffer};
+use crate::spelling::TextEvidence;
 use crate::table::{ReadOptions, TextFallback, unique_names, widen};
 
 /// What a pass over a sheet has found.
@@ -21,7 +22,7 @@ pub(crate) struct SheetSummary {
     pub region: SheetRegion,
     pub schema: Schema,
     pub rows: usize,
-    pub spelled: Vec<SpelledColumn>,
+    pub texts: Vec<(String, TextEvidence)>,
     pub text_fallbacks: Vec<TextFallback>,
 }
 
@@ -33,7 +34,7 @@ struct ColumnSummary {
     /// The type of the first value that is no text.
     first_type: Option<DataType>,
     has_only_years: bool,
-    spelling: SpellingSniffer,
+    spelling: TextEvidence,
 }
 
 pub(crate) async fn summarize(
@@ -41,16 +42,11 @@ pub(crate) async fn summarize(
     snapshot: &FileSnapshot,
     told: &ReadOptions,
 ) -> Result<SheetSummary> {
-    let (told, key, name) = (told.clone(), snapshot.key.clone(), snapshot.name.clone());
-    with_bytes(store, snapshot, move |bytes| summarize_sheet(Workbook::open(bytes, false)?, &told, &key, &name)).await
+    let (told, key) = (told.clone(), snapshot.key.clone());
+    with_bytes(store, snapshot, move |bytes| summarize_sheet(Workbook::open(bytes, false)?, &told, &key)).await
 }
 
-fn summarize_sheet(
-    mut workbook: Workbook,
-    told: &ReadOptions,
-    key: &str,
-    file: &str,
-) -> Result<SheetSummary, WorkbookFault> {
+fn summarize_sheet(mut workbook: Workbook, told: &ReadOptions, key: &str) -> Result<SheetSummary, WorkbookFault> {
     let (sheet, csv) = (workbook.sheet(told.sheet.as_deref())?, &told.csv);
     let mut cells = told.range.clone().unwrap_or(CellRange::ALL);
     let (mut columns, mut top, mut top_bytes, mut rows) = (BTreeMap::new(), Vec::new(), 0, 0);
@@ -88,10 +84,10 @@ fn summarize_sheet(
     let name = |at: &u32| header.get(at).map(|cell| cell.to_string().trim().to_owned()).unwrap_or_default();
     let names = unique_names(&columns.keys().map(name).collect::<Vec<_>>());
     let places = names.iter().cloned().zip(columns.keys().copied()).collect();
-    let (mut fields, mut spelled, mut text_fallbacks) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut fields, mut texts, mut text_fallbacks) = (Vec::new(), Vec::new(), Vec::new());
     for (name, column) in names.into_iter().zip(columns.into_values()) {
         fields.push(Field::new(&name, if csv.is_all_text { DataType::Utf8View } else { column.data_type }, true));
-        spelled.extend(column.spelling.finish(&name, file));
+        texts.push((name.clone(), column.spelling));
         if let Some((row, value)) = column.first_text {
             let was = type_name(&column.first_type.unwrap_or(DataType::Float64));
             let line = row as usize + 1;
@@ -99,7 +95,7 @@ fn summarize_sheet(
         }
     }
     let region = SheetRegion { sheet, cells, columns: places, nulls: csv.nulls.clone(), shows_errors: csv.is_all_text };
-    Ok(SheetSummary { region, schema: Schema::new(fields), rows, spelled, text_fallbacks })
+    Ok(SheetSummary { region, schema: Schema::new(fields), rows, texts, text_fallbacks })
 }
 
 fn see(columns: &mut BTreeMap<u32, ColumnSummary>, at: u32, row: &Row, told: &CsvOptions) {
@@ -114,10 +110,8 @@ fn see(columns: &mut BTreeMap<u32, ColumnSummary>, at: u32, row: &Row, told: &Cs
             }
             other => {
                 column.first_type.get_or_insert_with(|| other.data_type());
-                column.spelling.see_values_of(&other.data_type());
-                if column.first_text.is_some() {
-                    column.spelling.see(&other.to_string());
-                }
+                // A cell's number becomes text with a decimal point.
+                column.spelling.see_type(&other.data_type(), 1, Some(DecimalMark::Point));
             }
         }
         column.has_only_years &= cell.is_year();
@@ -127,7 +121,7 @@ fn see(columns: &mut BTreeMap<u32, ColumnSummary>, at: u32, row: &Row, told: &Cs
 
 impl ColumnSummary {
     fn new(told: &CsvOptions) -> Self {
-        let spelling = SpellingSniffer::new(told.date.as_deref(), told.decimal);
+        let spelling = TextEvidence::new(told, told.decimal);
         Self { data_type: DataType::Null, first_text: None, first_type: None, has_only_years: true, spelling }
     }
 }

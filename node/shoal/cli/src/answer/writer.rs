@@ -7,9 +7,7 @@ use arrow::datatypes::{DataType, Float32Type, Float64Type, SchemaRef};
 use arrow::error::ArrowError;
 use parquet::arrow::ArrowWriter;
 use parquet::errors::ParquetError;
-use parquet::file::metadata::KeyValue;
 use parquet::file::properties::WriterProperties;
-use shoal_formats::spelling::SPELLINGS_KEY;
 use shoal_formats::write::{CsvStyle, TypeSet, conform, json_lines, plain_schema, unique_names};
 
 use super::arrow_stream::ArrowStream;
@@ -53,7 +51,6 @@ impl Writer {
             RowFormat::Parquet => TypeSet::Parquet,
             _ => TypeSet::Text,
         };
-        let spellings = schema.metadata().get(SPELLINGS_KEY).cloned();
         let schema = plain_schema(schema, types);
         // Tables, CSV and sheets allow duplicate column names. The other formats would lose a column.
         let schema = match format {
@@ -86,8 +83,7 @@ impl Writer {
             RowFormat::Parquet => {
                 let codec = options.parquet_codec().map_err(|error| ArrowError::ExternalError(error.into()))?;
                 let codec = codec.unwrap_or("zstd(1)").parse().map_err(from_parquet)?;
-                let spellings = spellings.map(|it| vec![KeyValue::new(SPELLINGS_KEY.into(), it)]);
-                let properties = WriterProperties::builder().set_compression(codec).set_key_value_metadata(spellings);
+                let properties = WriterProperties::builder().set_compression(codec);
                 let writer = ArrowWriter::try_new(out, SchemaRef::clone(&schema), Some(properties.build()));
                 FormatWriter::Parquet(Box::new(writer.map_err(from_parquet)?))
             }
