@@ -3,7 +3,10 @@
 //! | writer | files in `metadata/` | current is |
 //! |---|---|---|
 //! | Hadoop's catalogue | `v7.metadata.json` | the one that `version-hint.text` names, or a successor |
-//! | any other | `00007-<uuid>.metadata.json` | the one with the highest number |
+//! | any other | `00007-<uuid>.metadata.json` | the one that `version-hint.text` names |
+//!
+//! Hadoop's catalogue commits by creating the file. Any other creates the file first, and leaves it if the commit
+//! fails, so a folder without a hint is refused.
 //!
 //! A hint counts only if no listed file is later. A table that has changed its catalogue has files of both kinds,
 //! whose numbers do not compare; then the time in the metadata decides.
@@ -95,6 +98,9 @@ impl IcebergTable {
                 return Err(ambiguous(folder, "the metadata of two tables", file, latest));
             }
         }
+        if !is_hadoops(latest) {
+            return Err(unconfirmed(folder, latest));
+        }
         Ok(Some(table))
     }
 
@@ -135,6 +141,17 @@ fn version_of(name: &str) -> Option<u64> {
     // A file that is named by a UUID alone is not committed yet, and may begin with digits.
     let is_uuid = number.len() == 8 && rest.split('.').next()?.len() == 27;
     (is_metadata_file(name) && !name.contains('/') && !is_uuid).then_some(number.parse().ok()?)
+}
+
+fn unconfirmed(folder: &str, newest: &StoredFile) -> Error {
+    Error::invalid(
+        format!("only a catalogue knows whether the newest metadata of '{}' was committed", shown_url(folder)),
+        format!(
+            "read the Iceberg table through it: iceberg_scan('namespace.table', catalog => 'https://…'); \
+             or, if you know that the commit succeeded: iceberg_scan('{}')",
+            shown_url(&newest.file.name)
+        ),
+    )
 }
 
 fn ambiguous(folder: &str, what: &str, one: &StoredFile, other: &StoredFile) -> Error {
