@@ -18,13 +18,8 @@ const WRITE_DIGITS: usize = 7;
 
 /// Refuses a file of events, unless the query has asked for such folders or for this file by name.
 pub(super) fn check_columns(table: &TableSnapshot, file: &str, schema: &Schema) -> Result<()> {
-    let is_of_writes = |part: &str| {
-        let rest = ["base_", "delta_", "delete_delta_"].iter().find_map(|start| part.strip_prefix(start));
-        rest.is_some_and(|rest| rest.chars().all(|it| it.is_ascii_digit() || "_v*?".contains(it)))
-    };
-    let names_writes = |path: &str| path.rsplit('/').take(2).any(is_of_writes);
     let has_events = schema.fields().iter().map(|field| field.name()).eq(EVENT_COLUMNS);
-    if !has_events || !names_writes(file) || table.reference.patterns.iter().all(|path| names_writes(path)) {
+    if !has_events || !names_writes(file) || asks_for_writes(table) {
         return Ok(());
     }
     Err(Error::invalid(
@@ -33,13 +28,26 @@ pub(super) fn check_columns(table: &TableSnapshot, file: &str, schema: &Schema) 
     ))
 }
 
-/// Refuses files of any format if a compaction or an overwrite has replaced some of them by others.
+/// Whether the query names the folders of writes itself, and so answers for their commits.
+fn asks_for_writes(table: &TableSnapshot) -> bool {
+    table.reference.patterns.iter().all(|path| names_writes(path))
+}
+
+fn names_writes(path: &str) -> bool {
+    let is_of_writes = |part: &str| {
+        let rest = ["base_", "delta_", "delete_delta_"].iter().find_map(|start| part.strip_prefix(start));
+        rest.is_some_and(|rest| rest.chars().all(|it| it.is_ascii_digit() || "_v*?".contains(it)))
+    };
+    path.rsplit('/').take(2).any(is_of_writes)
+}
+
+/// Refuses files of any format whose writes may have been aborted, or replaced by a compaction or an overwrite.
 pub(super) fn check_folders(table: &TableSnapshot) -> Result<()> {
     let files = || table.snapshots.iter().map(|file| FileWrites::of(&file.name));
     // Other programs may number folders `base_…` too.
-    if !files().any(|file| file.first > 0 || (file.last > 0 && is_bucket(file.name))) {
+    let Some(written) = files().find(|file| file.first > 0 || (file.last > 0 && is_bucket(file.name))) else {
         return Ok(());
-    }
+    };
     let mut files: Vec<_> = files().collect();
     files.sort_by_key(|file| (file.partition, file.first, Reverse(file.last), file.statement));
     match files.windows(2).find(|pair| pair[0].replaces(&pair[1])) {
@@ -47,7 +55,12 @@ pub(super) fn check_folders(table: &TableSnapshot) -> Result<()> {
             format!("{} replaces {} in a transactional Hive table: no table of both", new.name, old.name),
             "wait until Hive has removed the old files, or name only the newest base and the deltas after it",
         )),
-        _ => Ok(()),
+        _ if asks_for_writes(table) => Ok(()),
+        _ => Err(Error::invalid(
+            format!("{} is part of a transactional Hive table, and its write may have been aborted", written.name),
+            "only Hive knows: run ALTER TABLE t COMPACT 'major' there, and read the new base alone, as in \
+             FROM 't/base_0000042/'; or name the base and delta folders that were committed",
+        )),
     }
 }
 
