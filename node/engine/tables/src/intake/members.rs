@@ -47,23 +47,34 @@ pub(super) struct ColumnFinder<'f> {
     columns: &'f Fields,
     by_lowercase: OnceCell<HashMap<String, usize>>,
     ignores_unknown: bool,
+    /// The columns that need a field if a record has one of nearly their name.
+    spell_checked: Vec<usize>,
 }
 
 impl<'f> ColumnFinder<'f> {
     pub(super) fn new(columns: &'f Fields, ignores_unknown: bool) -> Self {
-        Self { columns, by_lowercase: OnceCell::new(), ignores_unknown }
+        Self { columns, by_lowercase: OnceCell::new(), ignores_unknown, spell_checked: Vec::new() }
+    }
+
+    /// Refuses records that show one of these columns to be misspelt. It suits records that have all their fields.
+    pub(super) fn check_spelling(self, spell_checked: Vec<usize>) -> Self {
+        Self { spell_checked, ..self }
     }
 
     /// Returns, for each column, the place of its field among `names`.
     pub(super) fn places<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Vec<Option<usize>>, String> {
         let (mut places, mut unknown, mut alike) = (vec![None; self.columns.len()], None, Vec::new());
+        let mut unused = Vec::new();
         let twice = |name: &str| Err(format!("it has the field '{name}' twice"));
         for (at, name) in names.enumerate() {
             match self.column(name, at) {
                 Some(column) if self.columns[column].name() != name => alike.push((column, at, name)),
                 Some(column) if places[column].is_some() => return twice(name),
                 Some(column) => places[column] = Some(at),
-                None => unknown = unknown.or(Some(name)),
+                None => {
+                    unknown = unknown.or(Some(name));
+                    unused.extend((!self.spell_checked.is_empty()).then_some(name));
+                }
             }
         }
         unknown = unknown.or(alike.iter().find(|(column, ..)| places[*column].is_some()).map(|(.., name)| *name));
@@ -71,6 +82,15 @@ impl<'f> ColumnFinder<'f> {
         for (column, at, name) in alike {
             if places[column].replace(at).is_some() {
                 return twice(name);
+            }
+        }
+        for column in self.spell_checked.iter().filter(|column| places[**column].is_none()) {
+            let column = self.columns[*column].name();
+            if let Some(name) = unused.iter().find(|name| is_misspelling(column, name)) {
+                return Err(format!(
+                    "the column '{column}' has no field, and the field '{name}' no column; \
+                     correct the column's name, or add that field with ALTER SOURCE … ADD COLUMN"
+                ));
             }
         }
         match unknown.filter(|_| !self.ignores_unknown || places.iter().all(Option::is_none)) {
@@ -109,5 +129,37 @@ impl<'f> ColumnFinder<'f> {
         // So Debezium marks a delete when it flattens its events.
         let mark = || known.get(LiveDefinition::DELETED_COLUMN).filter(|_| name == "__deleted");
         known.get(name).or_else(|| known.get(&name.to_lowercase())).or_else(mark).copied()
+    }
+}
+
+/// Names with fewer letters differ in one letter by design.
+const SPELL_CHECKED_LETTERS_MIN: usize = 5;
+
+/// Whether two names differ only in capitals and underscores, or also in one letter or the order of two.
+fn is_misspelling(column: &str, field: &str) -> bool {
+    let letters = |name: &str| name.chars().filter(|it| *it != '_').flat_map(char::to_lowercase).collect::<Vec<_>>();
+    let (column, field) = (letters(column), letters(field));
+    let start = column.iter().zip(&field).take_while(|(one, other)| one == other).count();
+    let (ours, theirs) = (&column[start..], &field[start..]);
+    let end = ours.iter().rev().zip(theirs.iter().rev()).take_while(|(one, other)| one == other).count();
+    let (ours, theirs) = (&ours[..ours.len() - end], &theirs[..theirs.len() - end]);
+    let is_slip = ours.len() < 2 && theirs.len() < 2 || matches!((ours, theirs), ([a, b], [c, d]) if a == d && b == c);
+    // `address1` and `address2` are two fields.
+    let are_letters = ours.iter().chain(theirs).all(|it| it.is_alphabetic());
+    column == field || is_slip && are_letters && column.len().max(field.len()) >= SPELL_CHECKED_LETTERS_MIN
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_misspelling_is_one_slip_in_a_long_name() {
+        for (column, field) in [("totl", "total"), ("amuont", "amount"), ("order_id", "orderId"), ("prize", "price")] {
+            assert!(is_misspelling(column, field), "{column}");
+        }
+        for (column, field) in [("x", "y"), ("line1", "line2"), ("min_price", "max_price"), ("total", "amount")] {
+            assert!(!is_misspelling(column, field), "{column}");
+        }
     }
 }

@@ -44,7 +44,7 @@ impl IntakeTarget {
             rows: RecordCollector { partial, ..RecordCollector::new(self, usize::MAX) },
             decoder: MessageDecoder::new(&self.rules),
             columns: EnvelopeColumns::of(self),
-            names: ColumnFinder::new(self.schema.fields(), self.ignores_unknown),
+            names: ColumnFinder::new(self.schema.fields(), self.ignores_unknown).check_spelling(self.schema_columns()),
         };
         for ((record, envelope), place) in messages.iter().zip(0..) {
             reader.read(format, record, envelope, place)?;
@@ -53,6 +53,18 @@ impl IntakeTarget {
             }
         }
         reader.rows.finish()
+    }
+
+    /// Returns the columns that come from payloads with a schema. Their source ignores unknown fields by default, so a
+    /// misspelt column would always be NULL.
+    fn schema_columns(&self) -> Vec<usize> {
+        let has_schema = self.ignores_unknown && self.rules.content != MessageContent::Text;
+        let is_of_payload = |at: &usize| {
+            (*at > 0 || self.key.is_empty())
+                && !self.key.contains(at)
+                && !self.rules.metadata.contains_key(self.schema.field(*at).name())
+        };
+        (0..self.schema.fields().len()).filter(|at| has_schema && is_of_payload(at)).collect()
     }
 }
 
