@@ -57,6 +57,7 @@ pub(crate) mod session_pool;
 mod single_task;
 mod sink;
 mod skip_remote_partitions;
+mod skipped_rows;
 mod small_streams;
 mod stage_draft;
 mod stage_traits;
@@ -216,6 +217,7 @@ impl Planner {
             refutable,
             has_displays: identity.is_none(),
         };
+        found.warnings.extend(Box::pin(skipped_rows::count_skipped_rows(&context, query, &logical)).await?);
         let is_time_independent =
             !has_pipes && !is_refuted && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
         let is_unordered = is_sorted_only_for_windows(&logical).map_err(planning_error)?;

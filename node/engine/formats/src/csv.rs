@@ -7,11 +7,14 @@
 
 mod columns;
 mod empties;
+mod header;
 mod options;
+mod preamble;
 mod records;
 mod simple;
 mod sniffer;
 mod type_names;
+mod units;
 pub mod values;
 
 use serde::{Deserialize, Serialize};
@@ -46,6 +49,10 @@ pub struct CsvDialect {
     pub pads: bool,
     /// Records that do not fit the schema are dropped.
     pub drops: bool,
+    /// A blank line before a row is a row, because the file has one column.
+    pub has_blank_rows: bool,
+    /// The positions of the columns in which an empty field is an empty string, and not NULL.
+    pub empty_text_columns: Vec<usize>,
 }
 
 impl CsvDialect {
@@ -61,6 +68,8 @@ impl CsvDialect {
             is_spaced: false,
             pads: false,
             drops: false,
+            has_blank_rows: false,
+            empty_text_columns: Vec::new(),
         }
     }
 

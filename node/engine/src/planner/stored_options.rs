@@ -71,7 +71,10 @@ fn parse_options(kind: TableKind, text: &str) -> Result<ReadOptions> {
 pub(super) fn apply_stored_options(reference: &mut PathReference, files: &[TableFile]) -> Result<()> {
     let takes_options =
         matches!(reference.kind, TableKind::ByName | TableKind::Csv | TableKind::Json | TableKind::Text);
-    if !takes_options || reference.options != ReadOptions::default() {
+    // The rejects of an object are those of its own options.
+    let (lists_rejects, mut no_options) = (reference.options.lists_rejects, ReadOptions::default());
+    no_options.lists_rejects = lists_rejects;
+    if !takes_options || reference.options != no_options {
         return Ok(());
     }
     let options_of = |file: &TableFile| match &file.source {
@@ -106,6 +109,7 @@ pub(super) fn apply_stored_options(reference: &mut PathReference, files: &[Table
     // Options for another format than the one that the query reads are ignored.
     if let Ok(options) = parse_options(kind, &reading) {
         reference.options = options;
+        reference.options.lists_rejects = lists_rejects;
     }
     Ok(())
 }

@@ -20,6 +20,7 @@ mod orc;
 mod paths;
 mod pieces;
 mod records;
+mod rejects;
 mod text;
 
 use serde::{Deserialize, Serialize};
@@ -37,6 +38,7 @@ pub use ipc::{arrow_batches, arrow_schema};
 pub(crate) use locate::lines_before;
 pub(crate) use orc::orc_tail;
 pub use records::{RecordEnd, RecordSyntax};
+pub use rejects::{RejectOutput, RejectScan};
 pub use shoal_formats::encoding::Encoding;
 pub(crate) use shoal_formats::encoding::encoding_hint;
 
@@ -58,6 +60,8 @@ pub struct RecordScan {
     pub texts: Vec<ScannedText>,
     /// The JSON members to report if the table has no column for them.
     pub new_members: NewMembers,
+    /// Set if the scan returns the records that are skipped, and not the rows.
+    pub rejects: Option<RejectScan>,
 }
 
 /// The format by which bytes are decoded into rows.
@@ -131,6 +135,16 @@ pub(crate) trait BatchDecoder: Send {
     /// Whether the input so far ends inside quotes, where a newline does not end a record.
     fn is_open(&self) -> bool {
         false
+    }
+
+    /// Whether the input ends with blank lines, which are rows only if the file goes on.
+    fn has_blank_lines(&self) -> bool {
+        false
+    }
+
+    /// Takes those blank lines as rows.
+    fn push_blank_lines(&mut self, _out: &mut Vec<arrow::array::RecordBatch>) -> Result<(), arrow::error::ArrowError> {
+        Ok(())
     }
 
     /// Ends the input and appends the remaining rows to `out`.

@@ -10,6 +10,7 @@ mod archive;
 mod blocks;
 mod column_names;
 mod csv;
+mod csv_parts;
 mod delta;
 mod group;
 mod hive_partitions;
@@ -24,6 +25,7 @@ mod parquet;
 mod provider;
 mod records;
 mod reference;
+mod rejects;
 mod schema_corrections;
 mod supertype;
 mod text_fallback;
@@ -42,7 +44,7 @@ use shoal_arrow::table_kind::TableKind;
 use shoal_types::Format;
 
 use crate::csv::ColumnRef;
-use crate::scan::{Compression, RecordFormat, ScanFile};
+use crate::scan::{Compression, RecordFormat, RejectScan, ScanFile};
 use crate::snapshot::FileSnapshot;
 use crate::spelling::{ScannedText, TextColumn};
 
@@ -97,6 +99,11 @@ impl TableSnapshot {
         }
     }
 
+    /// Whether the names or the stored formats of the files say that they are JSON.
+    pub fn is_json(&self) -> bool {
+        self.snapshots.iter().any(|file| format_of(file) == Format::Json)
+    }
+
     /// Gives an SQL type to a column of CSV or JSON, unless the query gives it one or the files' paths have it.
     pub fn read_column_as(&mut self, column: &str, sql_type: &str) {
         let names = self.snapshots.iter().map(|file| &file.name).chain(&self.skipped);
@@ -104,6 +111,14 @@ impl TableSnapshot {
         if self.infers_types() && (self.reference.options.no_paths || !is_in_paths) {
             // Of two types for one column, the later counts.
             self.reference.options.csv.types.insert(0, (ColumnRef::Named(column.to_owned()), sql_type.to_owned()));
+        }
+    }
+
+    /// Reads the empty fields of a CSV column as empty strings, if the query gives another text for NULL.
+    pub fn keep_empty_texts(&mut self, column: &str) {
+        let csv = &mut self.reference.options.csv;
+        if !csv.nulls.is_empty() && !csv.nulls.iter().any(String::is_empty) {
+            csv.empty_text_columns.push(column.to_owned());
         }
     }
 
@@ -191,9 +206,20 @@ pub struct TypeGuesses {
 /// The way a table's files are scanned.
 #[derive(Debug)]
 pub(crate) enum ScanFormat {
-    Parquet { batch_rows: usize },
+    Parquet {
+        batch_rows: usize,
+    },
     Delta(Box<delta::OpenDelta>),
-    Records { reader: RecordFormat, files: Vec<ScanFile> },
+    Records {
+        reader: RecordFormat,
+        files: Vec<ScanFile>,
+    },
+    /// The records that `ignore_errors` skips, in place of the rows.
+    Rejects {
+        reader: RecordFormat,
+        files: Vec<ScanFile>,
+        rejects: RejectScan,
+    },
 }
 
 /// Returns the format of a file for a query that does not give one.

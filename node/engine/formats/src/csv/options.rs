@@ -18,12 +18,16 @@ pub struct CsvOptions {
     pub header: Option<bool>,
     /// Lines above the header.
     pub skipped_lines: usize,
+    /// Whether a line of units follows the header.
+    pub has_units: Option<bool>,
     pub decimal: Option<DecimalMark>,
     pub thousands: Option<char>,
     pub date: Option<String>,
     pub timestamp: Option<String>,
     /// Values that are NULL, besides the empty one.
     pub nulls: Vec<String>,
+    /// The columns in which an empty field is an empty string.
+    pub empty_text_columns: Vec<String>,
     /// Column names that replace those in the files.
     pub names: Vec<String>,
     /// Column types, by their SQL names.
@@ -63,6 +67,8 @@ impl CsvOptions {
             is_spaced: false,
             pads: self.pads,
             drops: self.drops,
+            has_blank_rows: false,
+            empty_text_columns: Vec::new(),
         }
     }
 }

@@ -17,7 +17,7 @@ const HELD_RECORDS_MAX: usize = 8192;
 
 /// Parses a byte stream into the fields of records, however the stream is divided.
 ///
-/// Skips blank lines and comments. Simple records are kept as they were written. The general parser
+/// Skips comments, and blank lines unless they are rows. Simple records are kept as they were written. The general parser
 /// takes the others, the first one, and those that the stream divides.
 pub struct RecordParser {
     reader: Reader,
@@ -37,6 +37,36 @@ pub struct RecordParser {
     quoted: Vec<usize>,
     /// The raw bytes of the incomplete record.
     unended: Vec<u8>,
+    /// Set if blank lines are rows.
+    blank_lines: Option<BlankLines>,
+    empty_text_columns: Vec<usize>,
+}
+
+/// The blank lines since the last record. They become records once another follows.
+struct BlankLines {
+    count: usize,
+    comment: Option<u8>,
+    is_in_comment: bool,
+    is_in_record: bool,
+    /// The last byte was `\r`, so a `\n` ends no further line.
+    is_after_return: bool,
+}
+
+impl BlankLines {
+    /// Consumes the blank lines and comments at the start of `bytes`, and returns their length.
+    fn take(&mut self, bytes: &[u8]) -> usize {
+        for (at, byte) in bytes.iter().enumerate() {
+            match byte {
+                _ if self.is_in_comment => self.is_in_comment = *byte != b'\n',
+                b'\n' if self.is_after_return => {}
+                b'\n' | b'\r' => self.count += 1,
+                _ if self.comment == Some(*byte) => self.is_in_comment = true,
+                _ => return at,
+            }
+            self.is_after_return = *byte == b'\r';
+        }
+        bytes.len()
+    }
 }
 
 /// Where a record begins.
@@ -79,6 +109,14 @@ impl RecordParser {
             empties: QuoteSyntax::of(dialect),
             quoted: Vec::new(),
             unended: Vec::new(),
+            blank_lines: dialect.has_blank_rows.then_some(BlankLines {
+                count: 0,
+                comment: dialect.comment,
+                is_in_comment: false,
+                is_in_record: false,
+                is_after_return: false,
+            }),
+            empty_text_columns: dialect.empty_text_columns.clone(),
         }
     }
 
@@ -86,18 +124,29 @@ impl RecordParser {
     pub fn push(&mut self, bytes: &[u8], max: usize) -> usize {
         let (mut taken, mut begin) = (0, 0);
         while taken < bytes.len() && self.len() < max {
-            if let Some(simple) = self.simple.filter(|_| self.is_between_records) {
-                taken += self.push_simple(simple, &bytes[taken..], max);
+            if let Some(blank_lines) = self.blank_lines.as_mut().filter(|it| !it.is_in_record) {
+                taken += blank_lines.take(&bytes[taken..]);
                 begin = taken;
-                if taken == bytes.len() || self.len() == max {
+                if taken == bytes.len() || self.push_blank_lines(max) {
                     break;
                 }
             }
-            taken += self.step(&bytes[taken..]);
-            if self.is_between_records {
-                self.note_empties(&bytes[begin..taken]);
-                self.unended.clear();
+            let simple = self.simple.filter(|_| self.is_between_records);
+            let simple_bytes = simple.map_or(0, |simple| self.push_simple(simple, &bytes[taken..], max));
+            taken += simple_bytes;
+            if simple_bytes > 0 {
                 begin = taken;
+            } else {
+                taken += self.step(&bytes[taken..]);
+                if self.is_between_records {
+                    self.note_empties(&bytes[begin..taken]);
+                    self.unended.clear();
+                    begin = taken;
+                }
+            }
+            if let Some(blank_lines) = &mut self.blank_lines {
+                blank_lines.is_in_record = !self.is_between_records;
+                blank_lines.is_after_return = bytes[..taken].ends_with(b"\r");
             }
         }
         if self.empties.is_some() {
@@ -106,13 +155,32 @@ impl RecordParser {
         taken
     }
 
+    /// Whether the input ends with blank lines that are rows if any record follows them.
+    pub fn has_blank_lines(&self) -> bool {
+        self.blank_lines.as_ref().is_some_and(|blank_lines| blank_lines.count > 0)
+    }
+
+    /// Makes records of those blank lines, until it holds `max`. Returns whether it holds that many.
+    pub fn push_blank_lines(&mut self, max: usize) -> bool {
+        while self.len() < max
+            && let Some(blank_lines) = self.blank_lines.as_mut().filter(|it| it.count > 0)
+        {
+            blank_lines.count -= 1;
+            self.ends.push(self.data.len());
+            self.starts.push(RecordOffset { field: self.ends.len(), byte: self.data.len(), is_as_written: false });
+        }
+        self.len() >= max
+    }
+
     /// Consumes complete simple records, until it holds `max`. Returns the number of bytes consumed.
     fn push_simple(&mut self, simple: SimpleSyntax, bytes: &[u8], max: usize) -> usize {
         let (base, mut next) = (self.data.len(), self.starts.pop().unwrap_or_default());
+        let has_blank_rows = self.blank_lines.is_some();
         let Self { ends, starts, .. } = self;
         simple.split(bytes, |boundary, at| {
             match boundary {
                 Boundary::FieldEnd => ends.push(base + at),
+                Boundary::BlankLine if has_blank_rows && !bytes[..=at].ends_with(b"\r\n") => return false,
                 Boundary::BlankLine => next.byte = base + at + 1,
                 Boundary::RecordEnd => {
                     ends.push(base + at);
@@ -277,9 +345,12 @@ impl TextRecords<'_> {
         &self.text[self.records.range(record, at).0]
     }
 
-    /// Whether an empty field was written as a quoted empty string.
+    /// Whether an empty field is an empty string: it has quotes, or its column has another text for NULL.
     pub fn is_empty_text(&self, record: usize, at: usize) -> bool {
-        let RecordParser { quoted, starts, empties, .. } = self.records;
+        let RecordParser { quoted, starts, empties, empty_text_columns, .. } = self.records;
+        if empty_text_columns.contains(&at) {
+            return at < self.records.width(record) && self.records.range(record, at).0.is_empty();
+        }
         if starts[record].is_as_written {
             let (range, is_quoted) = self.records.range(record, at);
             return is_quoted
@@ -345,6 +416,18 @@ mod tests {
         for piece in 1..=text.len() {
             for at_once in [1, 2, 9] {
                 assert_eq!(read(text, piece, at_once, &dialect), wanted, "in pieces of {piece}");
+            }
+        }
+    }
+
+    #[test]
+    fn blank_lines_before_a_record_are_rows_of_a_single_column() {
+        for (text, comment) in
+            [("\n1\r\n\r\n\n\"x\n\ny\"\r\r2\n\r\n", None), ("\n1\n\n#\r\n\n\"x\n\ny\"\n\n2\n\n#", Some(b'#'))]
+        {
+            let dialect = CsvDialect { comment, has_blank_rows: true, ..CsvDialect::new(b',') };
+            for (piece, at_once) in (1..=text.len()).flat_map(|piece| [(piece, 1), (piece, 9)]) {
+                assert_eq!(read(text, piece, at_once, &dialect).concat(), ["", "1", "", "", "x\n\ny", "", "2"]);
             }
         }
     }

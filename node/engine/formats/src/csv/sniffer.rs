@@ -1,14 +1,18 @@
 //! Sniffs a CSV file's dialect and header from its first bytes.
 
+use std::collections::HashSet;
+
 use arrow::datatypes::DataType;
 use shoal_chunker::delimiter::{HEAD_BYTES, Preamble, RECORDS_MAX, guess_delimiter, most_common_width, separator};
 use shoal_types::Format;
 
+use super::header::{Cells, FirstRecord, judge_first_record};
+use super::preamble::{first_record_offset, first_row_offset};
 use super::quotes::Quotes;
+use super::units::UnitLines;
 use super::values::{DecimalMark, float, holds, may_be_thousands, widen_to_hold};
-use super::{CsvDialect, CsvOptions, RecordParser, ValueFormats};
-use crate::spelling::number::strip_unit;
-use crate::spelling::{is_date, is_number, is_placeholder};
+use super::{CsvDialect, CsvOptions, RecordParser, ValueFormats, shorten_value};
+use crate::spelling::{is_date, is_number};
 
 /// A file's sniffed dialect and column names.
 #[derive(Debug, Clone)]
@@ -19,6 +23,10 @@ pub struct SniffedHeader {
     pub has_header: bool,
     /// The number of fields in the first record, with those that trailing delimiters make.
     pub width: usize,
+    /// Nothing but convention makes the first record the header. Other files of a table may show that it is a row.
+    pub is_presumed: bool,
+    /// Set if this reading may drop a row or add one. A query then refuses the file.
+    pub doubt: Option<SniffError>,
 }
 
 /// The reason why sniffing failed, and the remedy.
@@ -61,51 +69,114 @@ impl SniffedHeader {
         let mut dialect = told.dialect(separator);
         let comment = dialect.comment.or((!told.is_verbatim).then_some(b'#'));
         let above = Preamble::of(text, told.skipped_lines, comment, told.is_verbatim);
-        let mut begin = above.bytes;
         if told.delimiter.is_none() && told.skipped_lines > 0 {
             // The delimiter was sniffed from lines that are skipped, so sniff it again.
-            dialect.delimiter = above.separator.unwrap_or_else(|| guess_delimiter(separator, &text[begin..], true));
+            let rest = &text[above.bytes..];
+            dialect.delimiter = above.separator.unwrap_or_else(|| guess_delimiter(separator, rest, true));
         }
-        let mut records = read(&dialect, &text[begin..]);
-        // The preamble's last comment is the header if it has as many fields as the rows.
-        let is_float = |field: &[u8]| float(str_of(field), DecimalMark::Point).is_some();
-        if let Some(comment) = above.last_comment
-            && told.comment.is_none()
-            && (is_data(&records, &dialect.spelling) || records.len() == 1 && records.fields(0).any(is_float))
-        {
-            let with_comment = read(&dialect, &text[comment..]);
-            if with_comment.len() > 1 && with_comment.width(0) == with_comment.width(1) {
-                (begin, records) = (comment, with_comment);
-            }
+        if let Some(last) = above.last_comment.filter(|_| told.delimiter.is_none() && above.bytes == text.len()) {
+            // Every line begins with `#`.
+            dialect.delimiter = above.separator.unwrap_or_else(|| guess_delimiter(separator, &text[last..], true));
         }
+        let (mut begin, mut doubt) = match first_record_offset(text, &above, &dialect, told) {
+            Ok(begin) => (begin, None),
+            Err(doubt) => (above.bytes, Some(doubt)),
+        };
+        let records = read(&dialect, &text[begin..]);
         dialect.spelling.decimal = told.decimal.unwrap_or_else(|| decimal(&records, dialect.delimiter));
         dialect.is_spaced = !told.is_verbatim && is_spaced(&records, dialect.delimiter);
         if records.is_empty() {
             dialect.skipped_bytes = begin as u64;
-            return Ok(Self { dialect, names: Vec::new(), has_header: false, width: 0 });
+            return Ok(Self { dialect, names: Vec::new(), has_header: false, width: 0, is_presumed: false, doubt });
         }
-        let has_header = told.header.unwrap_or_else(|| !is_data(&records, &dialect.spelling));
-        let width = common_width(&records);
-        if has_header && told.header.is_none() && told.skipped_lines == 0 {
-            reject_title(&records, width, text, begin, &dialect)?;
-        }
-        let names = if has_header {
-            let name = |name: &[u8]| String::from_utf8_lossy(name).trim().to_owned();
-            let mut names: Vec<String> = records.fields(0).map(name).collect();
-            // Trailing delimiters do not make columns that have neither a name nor values.
-            let is_nothing =
-                |at: usize| (1..records.len()).all(|record| records.field(record, at).trim_ascii().is_empty());
-            while names.len() > 1 && names.last().is_some_and(String::is_empty) && is_nothing(names.len() - 1) {
-                names.pop();
-            }
-            begin += first_record_bytes(&dialect, &text[begin..]);
-            names
-        } else {
-            vec![String::new(); width]
+        let first = match told.header {
+            Some(true) => FirstRecord::Header,
+            Some(false) => FirstRecord::Row,
+            None => judge_first_record(&records, &dialect.spelling),
         };
+        let (has_header, mut width) = (first != FirstRecord::Row, records.width(0));
+        let is_presumed = matches!(first, FirstRecord::PresumedHeader | FirstRecord::Ambiguous);
+        let mut names = if has_header { header_names(&records) } else { vec![String::new(); common_width(&records)] };
+        if has_header {
+            let row_width = common_width(&records);
+            if told.names.len() == row_width && row_width > width || has_row_names(&records, &text[begin..], &dialect) {
+                names.splice(..0, vec![String::new(); row_width - names.len()]);
+                width = row_width;
+            } else if told.header.is_none() && told.skipped_lines == 0 {
+                reject_title(&records, row_width, text, begin, &dialect)?;
+            }
+            // Names are often given because a file has none.
+            let is_given = |name: &String| told.names.iter().any(|given| given.eq_ignore_ascii_case(name));
+            let is_renamed = is_presumed && !told.names.is_empty() && !names.iter().any(is_given);
+            if first == FirstRecord::Ambiguous || is_renamed {
+                doubt.get_or_insert_with(|| SniffError {
+                    what: format!("the first line may be a header or a row: {}", shorten_value(&names.join(", "))),
+                    hint: "say which: read_csv('…', header => true) or read_csv('…', header => false)".into(),
+                });
+            }
+            let unit_lines = unit_lines(&records, &dialect, told).unwrap_or_else(|of_units| {
+                doubt.get_or_insert(of_units);
+                0
+            });
+            begin += record_bytes(&dialect, &text[begin..], 1 + unit_lines);
+        } else {
+            begin = first_row_offset(text, begin, names.len(), dialect.delimiter, told);
+        }
         dialect.skipped_bytes = begin as u64;
-        Ok(Self { dialect, names, has_header, width: records.width(0) })
+        dialect.has_blank_rows = names.len() == 1;
+        Ok(Self { dialect, names, has_header, width, is_presumed, doubt })
     }
+}
+
+fn header_names(records: &RecordParser) -> Vec<String> {
+    let mut names: Vec<String> = records.fields(0).map(|name| String::from_utf8_lossy(name).trim().into()).collect();
+    // Trailing delimiters do not make columns that have neither a name nor values.
+    let is_nothing = |at: usize| (1..records.len()).all(|record| records.field(record, at).trim_ascii().is_empty());
+    while names.len() > 1 && names.last().is_some_and(String::is_empty) && is_nothing(names.len() - 1) {
+        names.pop();
+    }
+    names
+}
+
+/// Whether each row begins with a name for which the header has no column, as R's `write.table` writes it.
+///
+/// An unquoted delimiter in a value adds a field too, so the names must be quoted or separated by tabs.
+fn has_row_names(records: &RecordParser, text: &[u8], dialect: &CsvDialect) -> bool {
+    let (width, mut rows, mut seen) = (records.width(0), 1..records.len(), HashSet::new());
+    let is_named = |row: usize| !records.field(row, 0).is_empty() && seen.insert(records.field(row, 0));
+    if !rows.clone().all(|row| records.width(row) == width + 1) || !rows.clone().all(is_named) {
+        return false;
+    }
+    let cells = Cells { records, spelling: &dialect.spelling };
+    let is_quoted = |at: usize| dialect.quote.is_some() && text.get(at).copied() == dialect.quote;
+    let are_quoted = is_quoted(0) && is_quoted(record_bytes(dialect, text, 1));
+    let are_words = dialect.delimiter == b'\t' && rows.clone().all(|row| !cells.is_value(cells.get(row, 0)));
+    // Below a title, the second record is the header.
+    let has_value = || records.fields(1).skip(1).any(|field| cells.is_value(str_of(field)));
+    rows.any(|row| !cells.get(row, width).is_empty()) && (are_quoted || are_words) && has_value()
+}
+
+/// Returns the number of records after the header that are skipped as units.
+///
+/// # Errors
+/// If they look like units, and the query does not say whether they are.
+fn unit_lines(records: &RecordParser, dialect: &CsvDialect, told: &CsvOptions) -> Result<usize, SniffError> {
+    if told.has_units == Some(false) || told.has_units.is_none() && told.is_all_text {
+        return Ok(0);
+    }
+    let (lines, cells) = (UnitLines::of(records, dialect), Cells { records, spelling: &dialect.spelling });
+    if told.has_units == Some(true) {
+        // Some files of a table may have no units, or no rows.
+        let has_no_value = records.len() > 1 && !records.fields(1).any(|field| cells.is_value(str_of(field).trim()));
+        return Ok(lines.count.max(usize::from(has_no_value)));
+    }
+    if !lines.are_likely() {
+        return Ok(0);
+    }
+    Err(SniffError {
+        what: format!("the line below the header seems to hold units: {}", shorten_value(&lines.words.join(", "))),
+        hint: "leave it out with read_csv('…', units => true), or read it as a row with units => false".into(),
+    })
 }
 
 /// Parses the first records, leaving out a truncated one.
@@ -119,26 +190,27 @@ pub fn first_records(dialect: &CsvDialect, head: &[u8], is_whole: bool) -> Recor
 }
 
 /// Parses the first records of a text that ends at a record boundary.
-fn read(dialect: &CsvDialect, text: &[u8]) -> RecordParser {
+pub(super) fn read(dialect: &CsvDialect, text: &[u8]) -> RecordParser {
     first_records(dialect, text, true)
 }
 
-fn first_record_bytes(dialect: &CsvDialect, text: &[u8]) -> usize {
-    let taken = RecordParser::new(dialect).push(text, 1);
+/// Returns the length of the first `records` of a text.
+fn record_bytes(dialect: &CsvDialect, text: &[u8], records: usize) -> usize {
+    let taken = RecordParser::new(dialect).push(text, records);
     // The `\r` of a `\r\n` has ended the record, so count the `\n` too.
     taken + usize::from(text[..taken].ends_with(b"\r") && text.get(taken) == Some(&b'\n'))
 }
 
-fn common_width(records: &RecordParser) -> usize {
+pub(super) fn common_width(records: &RecordParser) -> usize {
     most_common_width((0..records.len()).map(|record| records.width(record)).collect())
 }
 
-fn str_of(field: &[u8]) -> &str {
+pub(super) fn str_of(field: &[u8]) -> &str {
     std::str::from_utf8(field).unwrap_or("\u{fffd}")
 }
 
 /// Infers each column's type from the records starting at `from`.
-fn types(records: &RecordParser, from: usize, width: usize, spelling: &ValueFormats) -> Vec<DataType> {
+pub(super) fn types(records: &RecordParser, from: usize, width: usize, spelling: &ValueFormats) -> Vec<DataType> {
     let mut types = vec![DataType::Null; width];
     for record in from..records.len() {
         for (known, field) in types.iter_mut().zip(records.fields(record)) {
@@ -149,84 +221,6 @@ fn types(records: &RecordParser, from: usize, width: usize, spelling: &ValueForm
         }
     }
     types
-}
-
-/// Whether the first record is data rather than a header: all its values fit their columns, and at least one is not a
-/// plausible name.
-fn is_data(records: &RecordParser, spelling: &ValueFormats) -> bool {
-    if records.len() < 2 {
-        return false;
-    }
-    let first: Vec<&str> = records.fields(0).map(str_of).collect();
-    let below = types(records, 1, first.len(), spelling);
-    let fits = |(field, known): (&&str, &DataType)| {
-        field.is_empty()
-            || matches!(known, DataType::Null | DataType::Utf8View)
-            || holds(known, field, spelling)
-            || is_spelled_like(known, field) && widen_to_hold(&DataType::Null, field, spelling) == DataType::Utf8View
-    };
-    // `01234` may be a postal code. After a name, as in `region,01,04`, it is more likely a month.
-    let has_digits = |field: &str| field.trim().parse().is_ok_and(f64::is_finite);
-    let is_code = |field: &str, known: &DataType| known.is_numeric() && has_digits(field) && has_digits(first[0]);
-    // A row may have the only fraction, code or missing value of its column.
-    let may_fit = |(field, known): (&&str, &DataType)| {
-        let widens = widen_to_hold(known, field, spelling) != DataType::Utf8View;
-        fits((field, known)) || is_placeholder(field) || is_code(field, known) || widens
-    };
-    if records.width(1) != first.len() {
-        return false;
-    }
-    // No header has a date above a column of dates.
-    if first.iter().zip(&below).any(|(field, known)| known.is_temporal() && is_date(field)) {
-        return true;
-    }
-    if !first.iter().zip(&below).all(may_fit) {
-        return false;
-    }
-    let are_numbers = first.iter().all(|field| float(field, spelling.decimal).is_some());
-    let numbers: Vec<i64> = first.iter().filter_map(|field| field.parse().ok()).collect();
-    // `region,1,2,3` is a header of months, but `1,2,3` is data.
-    let counts =
-        numbers.len() > 2 && numbers.len() < first.len() && numbers.windows(2).all(|pair| pair[1] == pair[0] + 1);
-    let is_year = |field: &str| field.parse().is_ok_and(|number: i64| (1900..2100).contains(&number));
-    let has_years = |column| (1..records.len()).all(|record| is_year(str_of(records.field(record, column))));
-    let is_value = |(column, (field, known)): (usize, (&&str, &DataType))| match known {
-        DataType::Null => false,
-        _ if !fits((field, known)) => are_numbers,
-        DataType::Utf8View => spelled_kind(records, column).is_some_and(|is_such| is_such(field)) && is_no_name(field),
-        _ => match widen_to_hold(&DataType::Null, field, spelling) {
-            DataType::Int64 => !counts && (!is_year(field) || has_years(column)),
-            DataType::Float64 | DataType::Date32 | DataType::Timestamp(..) => true,
-            DataType::Utf8View => is_spelled_like(known, field) && is_no_name(field),
-            _ => false,
-        },
-    };
-    let is_name = |(column, field): (usize, &&str)| {
-        let is_word = !field.trim().is_empty() && !is_placeholder(field);
-        is_word
-            && below[column] == DataType::Utf8View
-            && spelled_kind(records, column).is_some_and(|is_such| !is_such(field))
-    };
-    first.iter().zip(&below).enumerate().any(is_value) && !first.iter().enumerate().any(is_name)
-}
-
-/// Whether a text is a date, or an amount with its cents. Columns may well be called `10%`, `1,000` or `2025.1`.
-fn is_no_name(field: &str) -> bool {
-    let has_cents = matches!(strip_unit(field).0.as_bytes(), [.., b'.' | b',', _, _]);
-    is_date(field) || has_cents && field.trim().parse::<f64>().is_err()
-}
-
-/// Whether a text such as `2,400.00` spells a value like those of a column's type.
-fn is_spelled_like(known: &DataType, field: &str) -> bool {
-    known.is_numeric() && is_number(field) || known.is_temporal() && is_date(field)
-}
-
-/// Returns the test that all values below the first record pass, if they spell dates or numbers.
-fn spelled_kind(records: &RecordParser, column: usize) -> Option<fn(&str) -> bool> {
-    let fields = (1..records.len()).map(|record| str_of(records.field(record, column)));
-    let values = fields.filter(|field| !field.trim().is_empty() && !is_placeholder(field));
-    values.clone().next()?;
-    [is_date as fn(&str) -> bool, is_number].into_iter().find(|is_such| values.clone().all(is_such))
 }
 
 /// Whether a space follows every delimiter outside quotes. Values that contain the delimiter are exempt: they are
@@ -388,7 +382,12 @@ mod tests {
             ("2024,2025\n5,6\n", true),
             ("2024,5\n2025,6\n", false),
             ("region,1,2,3\nNord,5,6,7\n", true),
-            ("1,2,3\n", true),
+            ("1,2,3\n", false),
+            ("region,2024,2025\n", true),
+            ("ann,30,01234\nbob,41,56789\n", false),
+            ("ann,01234\nbob,02345\n", false),
+            ("ann,true\nbob,false\n", false),
+            ("ann,7.5\nbob,8\n", false),
             ("id,1.5\n7,2.5\n", true),
             ("01/15/2026,Salary,\"2,400.00\"\n01/16/2026,Rent,\"-1,200.00\"\n", false),
             ("Salary,\"2,400.00\"\nTea,-3.00\n", false),

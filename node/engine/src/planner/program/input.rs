@@ -187,6 +187,7 @@ impl InputPlanner<'_> {
             unseen: Vec::new(),
             texts: Vec::new(),
             new_members: NewMembers::None,
+            rejects: None,
         };
         let schema = pieces_schema();
         let statistics = Statistics::new_unknown(&schema);

@@ -33,6 +33,9 @@ pub(super) fn fit_reader(
                 "use Parquet, or INSERT a query with decode(…, 'hex')",
             ));
         }
+        if to.is_string() {
+            query.tables.iter_mut().for_each(|files| files.keep_empty_texts(given.field(*at).name()));
+        }
         // Only the reader can leave a row out.
         if insert.ignores_errors && !(to.is_nested() || to.is_binary() || to.is_string()) {
             query.tables.iter_mut().for_each(|files| files.read_column_as(given.field(*at).name(), &sql_type_name(to)));

@@ -55,9 +55,19 @@ impl RecordLayout {
         mut lines: u64,
     ) -> Result<()> {
         let (mut parser, columns) = (RecordParser::new(&self.dialect), rows.target.schema.fields());
+        let mut is_after_return = false;
         while rows.wants_more()
             && let Some(start) = text.iter().position(|byte| !matches!(byte, b'\n' | b'\r'))
         {
+            if self.dialect.has_blank_rows {
+                // The previous record has taken one byte of its line end.
+                let rest = text[..start].strip_prefix(b"\n").filter(|_| is_after_return).unwrap_or(&text[..start]);
+                let pairs = rest.windows(2).filter(|pair| *pair == b"\r\n").count();
+                for blank in 0..(rest.len() - pairs) as u64 {
+                    let line = lines + (start - rest.len()) as u64 + blank;
+                    rows.push(place(line), &[], Ok(vec![None; columns.len()]))?;
+                }
+            }
             parser.clear();
             let mut end = start;
             while parser.is_empty() && end < text.len() {
@@ -69,6 +79,7 @@ impl RecordLayout {
             }
             let (place, record) = (place(lines + count_lines(&text[..start])), &text[start..end]);
             (lines, text) = (lines + count_lines(&text[..end]), &text[end..]);
+            is_after_return = record.ends_with(b"\r");
             let width = if parser.is_empty() { self.width } else { parser.width(0).clamp(self.width_min, self.width) };
             let row = match (!parser.is_empty()).then(|| parser.fit(0, width, false)) {
                 None => Err("a quote in it never closes".into()),

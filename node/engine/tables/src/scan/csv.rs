@@ -1,5 +1,6 @@
 //! Decodes CSV files into batches.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, new_null_array};
@@ -8,6 +9,7 @@ use arrow::error::ArrowError;
 use shoal_arrow::batches::BATCH_ROWS;
 
 use super::fault::BadRecord;
+use super::rejects::{RejectCause, RejectWriter, WrittenRecords};
 use super::{BatchDecoder, RecordScan, ScanFile, encoding_hint};
 use crate::csv::quotes::Quotes;
 use crate::csv::values::{holds, widen_to_hold};
@@ -19,6 +21,9 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 /// It also ends once it has this many fields, since even an empty one takes memory. A record may have no more.
 const FIELDS_MAX: usize = 4 << 20;
 
+/// Skipped rows are searched for in groups of this many, since each one that is found starts the search again.
+const SCREENED_ROWS: usize = 256;
+
 /// Decodes the CSV records of one file into the table's columns.
 ///
 /// Columns are matched by name: a file may order them differently, and those that it lacks are null. If a value does
@@ -27,9 +32,15 @@ const FIELDS_MAX: usize = 4 << 20;
 pub(crate) struct CsvDecode {
     dialect: CsvDialect,
     records: RecordParser,
-    /// The number of fields in a record. It is 0 for a file of blank lines only.
-    width: usize,
+    /// The file's columns. A file of blank lines has none.
+    names: Vec<String>,
     columns: Vec<OutputColumn>,
+    /// The columns whose values decide whether a row is skipped, whether or not the query reads them.
+    screened: Vec<OutputColumn>,
+    /// Set if the skipped records are returned in place of the rows.
+    rejects: Option<RejectWriter>,
+    /// Set if those are listed.
+    written: Option<WrittenRecords>,
     schema: SchemaRef,
     begins_file: bool,
     /// The bytes still to skip before the first row.
@@ -60,6 +71,7 @@ impl CsvDecode {
         scan: &RecordScan,
         file: &ScanFile,
         begins_file: bool,
+        rejects: Option<RejectWriter>,
     ) -> Result<Self, ArrowError> {
         let schema = Arc::new(table.project(&scan.projection)?);
         let wanted = |field: &Arc<arrow::datatypes::Field>| OutputColumn {
@@ -70,9 +82,13 @@ impl CsvDecode {
             is_unseen: scan.unseen.contains(field.name()),
         };
         let dialect = file.dialect.clone();
+        let is_screened = |column: &OutputColumn| dialect.drops && column.is_told && !column.data_type.is_string();
         Ok(Self {
+            screened: table.fields().iter().map(wanted).filter(is_screened).collect(),
+            written: rejects.as_ref().filter(|it| it.lists_records()).map(|_| WrittenRecords::default()),
+            rejects,
             records: RecordParser::new(&dialect),
-            width: file.columns.len(),
+            names: file.columns.clone(),
             columns: schema.fields().iter().map(wanted).collect(),
             schema,
             begins_file,
@@ -92,16 +108,21 @@ impl CsvDecode {
         if count == 0 {
             return Ok(());
         }
-        let mut rows = self.rows()?;
-        if !self.columns.is_empty() {
+        let (rows, skipped) = self.rows()?;
+        if let Some(rejects) = &mut self.rejects {
+            rejects.count_kept(rows.len());
+            for (record, cause) in skipped {
+                rejects.add(cause, || self.written.as_ref().map(|it| it.get(record)).unwrap_or_default());
+            }
+            rejects.flush(out)?;
+            self.written.iter_mut().for_each(WrittenRecords::clear);
+        } else if !self.columns.is_empty() {
             let texts = self.records.texts().map_err(|record| self.no_text(record))?;
             let mut columns: Vec<ArrayRef> = Vec::with_capacity(self.columns.len());
             let mut misfits = Vec::new();
-            let mut wanted = self.columns.iter();
-            while let Some(one) = wanted.as_slice().first() {
+            for one in &self.columns {
                 let Some(at) = one.at else {
                     columns.push(new_null_array(&one.data_type, rows.len()));
-                    wanted.next();
                     continue;
                 };
                 let found = if one.is_unseen {
@@ -116,13 +137,6 @@ impl CsvDecode {
                 };
                 match found {
                     ParsedColumn::Whole(values) => columns.push(values),
-                    ParsedColumn::Misfit { row } if one.is_told && self.dialect.drops => {
-                        rows.retain(|kept| *kept != row);
-                        // The columns built so far contain that row, so start over.
-                        columns.clear();
-                        wanted = self.columns.iter();
-                        continue;
-                    }
                     ParsedColumn::Misfit { row } => {
                         let fault = self.misfit(one, row, texts.field(row, at));
                         if one.is_told {
@@ -148,7 +162,6 @@ impl CsvDecode {
                         misfits.push((fault, one.name.clone(), wider, text_fallback));
                     }
                 }
-                wanted.next();
             }
             if misfits.is_empty() && self.misfit.is_none() {
                 let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
@@ -171,30 +184,59 @@ impl CsvDecode {
         Ok(())
     }
 
-    /// Returns the indexes of the records that become rows.
-    fn rows(&self) -> Result<Vec<usize>, ArrowError> {
-        let mut rows = Vec::with_capacity(self.records.len());
+    /// Returns the indexes of the records that become rows, and of those that are skipped.
+    fn rows(&self) -> Result<(Vec<usize>, BTreeMap<usize, RejectCause>), ArrowError> {
+        let (mut rows, mut skipped) = (Vec::with_capacity(self.records.len()), BTreeMap::new());
         for record in 0..self.records.len() {
-            match self.records.fit(record, self.width, self.dialect.pads) {
+            match self.records.fit(record, self.names.len(), self.dialect.pads) {
                 RecordFit::Row => rows.push(record),
                 RecordFit::Ragged if !self.dialect.drops => return Err(self.ragged(record).into()),
-                RecordFit::Ragged | RecordFit::Blank => {}
+                RecordFit::Ragged => {
+                    skipped.insert(record, RejectCause { column: None, what: self.other_width(record) });
+                }
+                RecordFit::Blank => {}
             }
         }
-        Ok(rows)
+        if self.screened.is_empty() {
+            return Ok((rows, skipped));
+        }
+        let texts = self.records.texts().map_err(|record| self.no_text(record))?;
+        for (one, at) in self.screened.iter().filter_map(|one| Some((one, one.at?))) {
+            for mut group in rows.chunks(SCREENED_ROWS) {
+                while let ParsedColumn::Misfit { row } = column(&texts, group, at, &one.data_type, &self.dialect)? {
+                    let what = self.misfit(one, row, texts.field(row, at)).what;
+                    skipped.entry(row).or_insert(RejectCause { column: Some(one.name.clone()), what });
+                    group = &group[group.partition_point(|it| *it <= row)..];
+                }
+            }
+        }
+        rows.retain(|row| !skipped.contains_key(row));
+        Ok((rows, skipped))
+    }
+
+    fn other_width(&self, record: usize) -> String {
+        let fields = |count: usize| if count == 1 { "1 field".into() } else { format!("{count} fields") };
+        format!("it has {}, and the file has {} columns", fields(self.records.width(record)), self.names.len())
     }
 
     fn ragged(&self, record: usize) -> BadRecord {
-        let fields = |count: usize| if count == 1 { "1 field".into() } else { format!("{count} fields") };
-        let (width, wanted) = (self.records.width(record), self.width);
-        let hint = if width < wanted {
-            "mend that line, or have NULLs for what it lacks: read_csv('…', null_padding => true)"
+        let width = self.records.width(record);
+        let hint = if width < self.names.len() {
+            "fix that line, or have NULLs for what it lacks: read_csv('…', null_padding => true)".into()
+        } else if (0..self.records.len()).all(|other| self.records.width(other) == width) {
+            let added = (1..=width - self.names.len()).map(|at| format!("column_{at}"));
+            let names = added.chain(self.names.iter().cloned()).map(|name| format!("'{}'", name.replace('\'', "''")));
+            format!(
+                "a value with a separator in it must be in quotes; if the header lacks names, give them all in their \
+                 order: read_csv('…', names => [{}])",
+                names.collect::<Vec<_>>().join(", ")
+            )
         } else {
-            "a value with a separator in it must be in quotes; mend that line, or leave such lines out: \
-             read_csv('…', ignore_errors => true)"
+            "a value with a separator in it must be in quotes; fix that line, or list such lines with \
+             read_csv('…', rejects => true), and then skip and count them with ignore_errors => true"
+                .into()
         };
-        let what = format!("it has {}, and the file has {wanted} columns", fields(width));
-        BadRecord::new(self.before + record as u64, what, hint)
+        BadRecord::new(self.before + record as u64, self.other_width(record), hint)
     }
 
     fn no_text(&self, record: usize) -> ArrowError {
@@ -216,15 +258,19 @@ impl BatchDecoder for CsvDecode {
     fn push(&mut self, bytes: &[u8], out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         let skipped = usize::try_from(self.skip).unwrap_or(usize::MAX).min(bytes.len());
         self.skip -= skipped as u64;
-        let bytes = &bytes[skipped..];
-        if self.width == 0 {
+        let (above, bytes) = bytes.split_at(skipped);
+        self.written.iter_mut().for_each(|written| written.skip(above));
+        if self.names.is_empty() {
             return blank(bytes);
         }
         let end = self.quotes.as_mut().map(|quotes| quotes.advance(bytes));
         let (mut rest, mut has_ended) = (bytes, false);
         while !rest.is_empty() {
             let before = self.records.len();
-            let taken = self.records.push(rest, BATCH_ROWS);
+            let taken = self.records.push(rest, if self.written.is_some() { before + 1 } else { BATCH_ROWS });
+            if let Some(written) = &mut self.written {
+                written.push(&rest[..taken], self.records.len(), self.dialect.comment);
+            }
             has_ended |= self.records.len() > before;
             rest = &rest[taken..];
             let is_wide = self.records.held_fields() > FIELDS_MAX;
@@ -254,8 +300,20 @@ impl BatchDecoder for CsvDecode {
         self.quotes.as_ref().is_some_and(Quotes::is_open)
     }
 
+    fn has_blank_lines(&self) -> bool {
+        self.records.has_blank_lines()
+    }
+
+    fn push_blank_lines(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
+        while self.records.push_blank_lines(BATCH_ROWS) {
+            self.flush(out)?;
+        }
+        Ok(())
+    }
+
     fn finish(&mut self, out: &mut Vec<RecordBatch>) -> Result<(), ArrowError> {
         self.records.finish();
+        self.written.iter_mut().for_each(|written| written.push(&[], self.records.len(), None));
         if self.is_open() && !self.records.is_empty() {
             // The rest of the input would become one value.
             let hint = "close it, or write a quote that belongs to the value twice; where quotes mean nothing: \
@@ -272,7 +330,7 @@ impl BatchDecoder for CsvDecode {
         self.flush(out)?;
         match self.misfit.take() {
             Some(misfit) => Err(misfit.into()),
-            None => Ok(()),
+            None => self.rejects.as_mut().map_or(Ok(()), |rejects| rejects.finish(out)),
         }
     }
 }

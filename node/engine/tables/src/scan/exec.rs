@@ -16,6 +16,8 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::{BatchStream, RECORD_BYTES_MAX};
 use shoal_arrow::error::external;
 use shoal_arrow::leaf_plan_methods;
+use shoal_arrow::schema_codec::decode_schema;
+use shoal_types::shown_url;
 
 use super::avro::avro_decoder;
 use super::bytes::{stream_bytes, stream_sniffed, stream_text};
@@ -27,11 +29,16 @@ use super::orc::read_stripes;
 use super::paths::PathValues;
 use super::pieces::PiecesDecode;
 use super::records::RecordsDecode;
+use super::rejects::RejectWriter;
 use super::text::TextDecode;
 use super::{BatchDecoder, RecordFormat, RecordScan, ScanFile, ScanSlice};
+use crate::json::NewMembers;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 use crate::spelling::TextConverter;
 use crate::workbook::read_region;
+
+/// The bytes after a slice are inspected in pieces of this size.
+const LOOKAHEAD_BYTES: u64 = 64 << 10;
 
 /// A leaf that reads CSV, JSON lines, lines or words.
 #[derive(Debug, Clone)]
@@ -205,7 +212,9 @@ fn read_slice(
                     if is_text && slice.end < snapshot.bytes && is_cut {
                         return Err(external(unaligned(snapshot, slice)));
                     }
-                    reading.decoder.finish(&mut out)
+                    let has_rows = reading.decoder.has_blank_lines() && has_text_after(store, snapshot, slice).await?;
+                    let pushed = if has_rows { reading.decoder.push_blank_lines(&mut out) } else { Ok(()) };
+                    pushed.and_then(|()| reading.decoder.finish(&mut out))
                 }
             };
             if let Err(error) = decoded {
@@ -228,6 +237,20 @@ fn with_types(batches: BatchStream, converter: Option<(TextConverter, Arc<FileSn
     }
 }
 
+/// Whether anything but line ends follows a slice. Only a plain file has several slices.
+async fn has_text_after(store: &Arc<SnapshotStore>, snapshot: &Arc<FileSnapshot>, slice: ScanSlice) -> DfResult<bool> {
+    let mut start = slice.end;
+    while start < snapshot.bytes {
+        let end = snapshot.bytes.min(start + LOOKAHEAD_BYTES);
+        let bytes = store.read(snapshot, start..end).await.map_err(external)?;
+        if bytes.iter().any(|byte| !matches!(byte, b'\n' | b'\r')) {
+            return Ok(true);
+        }
+        start = end;
+    }
+    Ok(false)
+}
+
 fn with_paths(batches: BatchStream, paths: Option<PathValues>) -> BatchStream {
     match paths {
         Some(paths) => batches.map(move |batch| paths.added_to(&batch?)).boxed(),
@@ -242,9 +265,28 @@ fn decoder(
     file: &ScanFile,
     snapshot: &FileSnapshot,
 ) -> DfResult<Box<dyn BatchDecoder>> {
+    if let Some(rejects) = &scan.rejects {
+        let writer = Some(RejectWriter::new(rejects.output, &scan.projection, shown_url(&snapshot.name)));
+        let table = decode_schema(&rejects.columns)?;
+        let rows = RecordScan {
+            reader: scan.reader,
+            files: Vec::new(),
+            partitions: Vec::new(),
+            projection: Vec::new(),
+            limit: None,
+            told: rejects.told.clone(),
+            unseen: rejects.unseen.clone(),
+            new_members: NewMembers::None,
+            rejects: None,
+        };
+        return Ok(match scan.reader {
+            RecordFormat::Json => Box::new(JsonDecode::new(&table, &rows, file, writer)?),
+            _ => Box::new(CsvDecode::new(&table, &rows, file, slice.start == 0, writer)?),
+        });
+    }
     Ok(match scan.reader {
-        RecordFormat::Csv => Box::new(CsvDecode::new(table, scan, file, slice.start == 0)?),
-        RecordFormat::Json => Box::new(JsonDecode::new(table, scan, file.dialect.drops)?),
+        RecordFormat::Csv => Box::new(CsvDecode::new(table, scan, file, slice.start == 0, None)?),
+        RecordFormat::Json => Box::new(JsonDecode::new(table, scan, file, None)?),
         RecordFormat::Lines { with_file } => {
             let file = with_file.then(|| snapshot.name.clone());
             Box::new(TextDecode::new(table, &scan.projection, file, false)?)

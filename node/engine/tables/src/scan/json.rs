@@ -1,5 +1,6 @@
 //! Decodes JSON files into batches.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
@@ -9,7 +10,8 @@ use shoal_arrow::allowance;
 use shoal_arrow::batches::{BATCH_ROWS, DECODED_BYTES_TARGET, RECORD_BYTES_MAX};
 
 use super::fault::BadRecord;
-use super::{BatchDecoder, RecordScan};
+use super::rejects::{RejectCause, RejectWriter};
+use super::{BatchDecoder, RecordScan, ScanFile};
 use crate::csv::type_name;
 use crate::json::{
     InferredType, JsonParser, JsonReadError, MemberColumns, NewMembers, ObjectFinder, line_end, may_be_cut,
@@ -35,6 +37,12 @@ pub(crate) struct JsonDecode {
     new_members: NewMembers,
     /// Drops lines that are not JSON, and objects that do not fit.
     drops: bool,
+    /// The decoded columns that are returned. With `drops` all are decoded, so that every query skips the same rows.
+    returned: Vec<usize>,
+    /// Set if the skipped records are returned in place of the rows.
+    rejects: Option<RejectWriter>,
+    /// An offset in the text that is being read, and the number of lines of that text before it.
+    counted: (usize, u64),
     /// Rows that are not in a batch yet, and their bytes.
     rows: usize,
     bytes: usize,
@@ -49,8 +57,18 @@ pub(crate) struct JsonDecode {
 }
 
 impl JsonDecode {
-    pub(crate) fn new(table: &Schema, scan: &RecordScan, drops: bool) -> Result<Self, ArrowError> {
-        let schema = Arc::new(table.project(&scan.projection)?);
+    pub(crate) fn new(
+        table: &Schema,
+        scan: &RecordScan,
+        file: &ScanFile,
+        rejects: Option<RejectWriter>,
+    ) -> Result<Self, ArrowError> {
+        let drops = file.dialect.drops;
+        let (decoded, returned): (Vec<usize>, Vec<usize>) = match drops {
+            true => ((0..table.fields().len() - file.path_values.len()).collect(), scan.projection.clone()),
+            false => (scan.projection.clone(), (0..scan.projection.len()).collect()),
+        };
+        let schema = Arc::new(table.project(&decoded)?);
         let unseen = scan.unseen.clone();
         Ok(Self {
             objects: ObjectFinder::default(),
@@ -62,6 +80,9 @@ impl JsonDecode {
             unseen,
             new_members: scan.new_members.clone(),
             drops,
+            returned,
+            rejects,
+            counted: (0, 0),
             rows: 0,
             bytes: 0,
             decoded_bytes: 0,
@@ -79,6 +100,7 @@ impl JsonDecode {
         // Columns grow by doubling.
         let (row_bytes, item_bytes_max) = (self.members.row_bytes(), allowance::file_bytes(u64::MAX) / 2);
         let mut at = 0;
+        self.counted = (0, 0);
         loop {
             let start = match self.objects.next(text, at) {
                 Ok(Some(start)) => start,
@@ -110,6 +132,21 @@ impl JsonDecode {
             }
             self.members.truncate(self.rows);
             let read_error = match read_error.offset_by(start) {
+                JsonReadError::Misfit { value, column, .. }
+                    if self.drops && self.told.contains(self.schema.field(column).name()) =>
+                {
+                    let mut object = JsonParser::new(&text[start..]);
+                    match object.skip() {
+                        Ok(()) => {
+                            at = start + object.at();
+                            let field = self.schema.field(column);
+                            let cause = RejectCause { column: Some(field.name().clone()), what: misfit(&value, field) };
+                            self.reject(text, start..at, cause);
+                            continue;
+                        }
+                        Err(read_error) => read_error.offset_by(start),
+                    }
+                }
                 JsonReadError::Misfit { value, column, at: place } => match self.widen(text, &value, column, place)? {
                     Ok(()) => {
                         self.objects.again();
@@ -155,7 +192,20 @@ impl JsonDecode {
             return Err(self.fault(text, read_error));
         }
         let begin = at + text[at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
-        Ok(line_end(text, begin).or(is_last.then_some(text.len())))
+        let end = line_end(text, begin).or(is_last.then_some(text.len()));
+        if let Some(end) = end {
+            self.reject(text, begin..end, RejectCause { column: None, what: describe(read_error).0 });
+        }
+        Ok(end)
+    }
+
+    fn reject(&mut self, text: &[u8], record: Range<usize>, cause: RejectCause) {
+        let Some(rejects) = &mut self.rejects else { return };
+        rejects.add(cause, || {
+            let (from, lines) = self.counted;
+            self.counted = (record.start, lines + newlines(&text[from..record.start]));
+            (self.lines + self.counted.1 + 1, &text[record])
+        });
     }
 
     /// Widens a column to hold the value at `at`. The decoder then returns no more batches, and reports the types at
@@ -174,16 +224,12 @@ impl JsonDecode {
         if let Err(read_error) = kind.see(&mut JsonParser::new(&text[at..])) {
             return Ok(Err(read_error.offset_by(at)));
         }
-        let value: String = value.chars().take(VALUE_CHARS_MAX).collect();
         let fault = BadRecord::new(
             self.lines + newlines(&text[..at]),
-            format!("{value} in column '{name}' is no {}", type_name(&is)),
+            misfit(value, field),
             format!("read the column as text: read_json('…', types => {{'{name}': 'VARCHAR'}})"),
         );
         let wider = kind.data_type();
-        if self.told.contains(&name) && self.drops {
-            return Ok(Err(JsonReadError::Syntax { what: fault.what, at }));
-        }
         if self.told.contains(&name) || wider == is && !is_unseen {
             return Err(fault.into());
         }
@@ -204,9 +250,12 @@ impl JsonDecode {
             return Ok(());
         }
         let columns = self.members.finish()?;
-        if self.misfit.is_none() && self.members.found().next().is_none() {
+        if let Some(rejects) = &mut self.rejects {
+            rejects.count_kept(self.rows);
+        } else if self.misfit.is_none() && self.members.found().next().is_none() {
             let options = RecordBatchOptions::new().with_row_count(Some(self.rows));
-            out.push(RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &options)?);
+            let decoded = RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &options)?;
+            out.push(decoded.project(&self.returned)?);
         }
         (self.rows, self.bytes, self.decoded_bytes) = (0, 0, 0);
         Ok(())
@@ -229,13 +278,22 @@ impl JsonDecode {
     }
 
     fn fault(&self, text: &[u8], read_error: JsonReadError) -> ArrowError {
-        let (what, at) = match read_error {
-            JsonReadError::Syntax { what, at } => (what, at),
-            JsonReadError::Misfit { value, at, .. } => (format!("{value} does not fit"), at),
-        };
+        let (what, at) = describe(read_error);
         let hint = "JSON has objects one after the other, or one array of them; read_text gives the lines as they are";
         BadRecord::new(self.lines + newlines(&text[..at.min(text.len())]), what, hint).into()
     }
+}
+
+fn describe(read_error: JsonReadError) -> (String, usize) {
+    match read_error {
+        JsonReadError::Syntax { what, at } => (what, at),
+        JsonReadError::Misfit { value, at, .. } => (format!("{value} does not fit"), at),
+    }
+}
+
+fn misfit(value: &str, field: &Field) -> String {
+    let value: String = value.chars().take(VALUE_CHARS_MAX).collect();
+    format!("{value} in column '{}' is no {}", field.name(), type_name(field.data_type()))
 }
 
 fn newlines(text: &[u8]) -> u64 {
@@ -258,7 +316,7 @@ impl BatchDecoder for JsonDecode {
             self.rest = rest;
         }
         self.wanted = (self.rest.len() * 2).min(RECORD_BYTES_MAX);
-        Ok(())
+        self.rejects.as_mut().map_or(Ok(()), |rejects| rejects.flush(out))
     }
 
     fn unfinished_bytes(&self) -> usize {
@@ -273,6 +331,9 @@ impl BatchDecoder for JsonDecode {
         }
         self.flush(out)?;
         self.note_new_members();
-        self.misfit.take().map_or(Ok(()), |misfit| Err(misfit.into()))
+        match self.misfit.take() {
+            Some(misfit) => Err(misfit.into()),
+            None => self.rejects.as_mut().map_or(Ok(()), |rejects| rejects.finish(out)),
+        }
     }
 }

@@ -40,6 +40,7 @@ impl PathValues {
             unseen: scan.unseen.clone(),
             texts: scan.texts.clone(),
             new_members: scan.new_members.clone(),
+            rejects: None,
         };
         let schema = Arc::new(table.project(&scan.projection)?);
         let values = scan.projection.iter().map(value).collect::<DfResult<_>>()?;

@@ -6,6 +6,7 @@ use shoal_types::{Error, Result};
 
 use super::TextFallback;
 use super::column_names::unique_names;
+use super::csv_parts::FileHeader;
 use super::records::{SampledFile, bad};
 use super::text_fallback::TEXT_FALLBACKS_MAX;
 use super::types::merge;
@@ -33,6 +34,8 @@ pub(super) fn begin(
     {
         return Err(bad(snapshot, format!("the name '{name}' is not UTF-8"), &encoding_hint("read_csv", text)));
     }
+    opened.doubt = head.doubt.map(|doubt| bad(snapshot, doubt.what, &doubt.hint));
+    opened.header = head.has_header.then(|| FileHeader { names: head.names.clone(), is_presumed: head.is_presumed });
     let mut names = head.names;
     if !names.is_empty() {
         if told.names.len() > names.len() {
@@ -47,6 +50,8 @@ pub(super) fn begin(
     opened.has_header = head.has_header || !told.names.is_empty();
     opened.columns = unique_names(&names);
     opened.dialect = head.dialect;
+    let keeps_empty = |at: &usize| told.empty_text_columns.contains(&opened.columns[*at]);
+    opened.dialect.empty_text_columns = (0..opened.columns.len()).filter(keeps_empty).collect();
     Ok(())
 }
 

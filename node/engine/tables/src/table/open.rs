@@ -9,7 +9,7 @@ use shoal_types::{Error, Format, Result};
 use super::{
     OpenTable, ScanFormat, TableSnapshot, blocks, delta, format_of, hive_transactions, orc, parquet, records, workbooks,
 };
-use crate::scan::RecordFormat;
+use crate::scan::{RecordFormat, RejectOutput};
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 use crate::workbook;
 
@@ -60,6 +60,9 @@ pub async fn open_table(
         RecordFormat::Workbook => workbooks::open(table, store).await?,
         _ => records::open(table, reader, store, split_bytes).await?,
     };
+    if table.reference.options.lists_rejects {
+        return open.rejects(RejectOutput::Records, |_| true);
+    }
     let in_files: Vec<Vec<String>> = match &open.scan_format {
         ScanFormat::Records { reader: RecordFormat::Csv, files } => {
             files.iter().map(|file| file.columns.clone()).collect()

@@ -16,6 +16,8 @@ pub struct ReadOptions {
     pub encoding: Option<Encoding>,
     pub compression: Option<Compression>,
     pub(crate) csv: CsvOptions,
+    /// Gives the records that `ignore_errors` skips, in place of the rows.
+    pub lists_rejects: bool,
     /// Turns Hive partition columns off.
     pub no_paths: bool,
     /// Adds a column with the file name.
@@ -44,6 +46,7 @@ const CSV: &[&str] = &[
     "escape",
     "comment",
     "skip",
+    "units",
     "nullstr",
     "decimal_separator",
     "thousands",
@@ -56,6 +59,7 @@ const CSV: &[&str] = &[
     "verbatim",
     "null_padding",
     "ignore_errors",
+    "rejects",
     "encoding",
     "compression",
     "filename",
@@ -69,6 +73,7 @@ const JSON: &[&str] = &[
     "dateformat",
     "decimal_separator",
     "ignore_errors",
+    "rejects",
     "encoding",
     "compression",
     "filename",
@@ -121,6 +126,11 @@ impl ReadOptions {
         self.has_real_types
     }
 
+    /// Whether records that do not fit are skipped.
+    pub fn ignores_errors(&self) -> bool {
+        self.csv.drops || self.lists_rejects
+    }
+
     pub fn into_csv(self) -> CsvOptions {
         self.csv
     }
@@ -170,6 +180,7 @@ impl ReadOptions {
             lower if kind == TableKind::Workbook => self.workbook(lower, &option)?,
             "encoding" => self.encoding = Some(Encoding::named(&option.text()?)?),
             "compression" => self.compression = option.compression()?,
+            "rejects" if matches!(kind, TableKind::Csv | TableKind::Json) => self.lists_rejects = option.truth()?,
             lower if kind == TableKind::Csv => self.csv(lower, &option)?,
             lower if kind == TableKind::Json => self.json(lower, &option)?,
             _ => return Err(option.unknown(TEXT)),
@@ -222,6 +233,7 @@ impl ReadOptions {
             "quote" => csv.quote = Some(option.byte()?),
             "escape" => csv.escape = option.byte()?,
             "comment" => csv.comment = option.byte()?,
+            "units" => csv.has_units = Some(option.truth()?),
             "skip" => csv.skipped_lines = option.count()?,
             "nullstr" | "null" | "nulls" => csv.nulls = option.texts()?,
             "decimal_separator" => {

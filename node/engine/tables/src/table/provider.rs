@@ -15,6 +15,7 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
+use shoal_arrow::error::external;
 use shoal_arrow::scan_method;
 use shoal_arrow::schema_codec::decode_schema;
 
@@ -23,7 +24,7 @@ use super::parquet::leading_groups::{cutoffs, group_bounds};
 use super::parquet::{INT96_READ_AS, SanitizingReaderFactory, footer};
 use super::{OpenTable, ScanFormat, TableSnapshot};
 use crate::json::NewMembers;
-use crate::scan::{RecordScan, RecordScanExec, ScanSlice};
+use crate::scan::{RecordScan, RecordScanExec, RejectOutput, ScanSlice};
 use crate::snapshot::{STORE_URL, SnapshotStore};
 
 /// Presents a table's snapshots to DataFusion. Its partitions depend only on the files' bytes.
@@ -123,6 +124,18 @@ impl MeshTable {
         self.table.paths.match_files(session, filters)
     }
 
+    /// Whether its scans skip the records that do not fit.
+    pub fn ignores_errors(&self) -> bool {
+        self.table.ignores_errors()
+    }
+
+    /// Returns the table of [`RejectOutput::Counts`] for the files that are wanted, as [`Self::match_files`] tells.
+    pub fn reject_counts(&self, wanted: &[bool]) -> DfResult<Self> {
+        let is_wanted = |file: usize| wanted.get(file).copied().unwrap_or(true);
+        let table = self.table.rejects(RejectOutput::Counts, is_wanted).map_err(external)?;
+        Ok(Self::new(table, Arc::clone(&self.store), self.target, false))
+    }
+
     /// Makes scans search for columns that no sample had. A scan that finds one ends with a schema correction.
     pub fn search_for_members(self, missing: Vec<String>) -> Self {
         Self { missing, ..self }
@@ -212,7 +225,8 @@ impl MeshTable {
             ScanFormat::Delta(delta) => {
                 delta.scan(&self.table, (session, &self.store), self.target, wanted, filters, limit).await
             }
-            ScanFormat::Records { reader, files } => {
+            format @ (ScanFormat::Records { reader, files } | ScanFormat::Rejects { reader, files, .. }) => {
+                let rejects = if let ScanFormat::Rejects { rejects, .. } = format { Some(rejects) } else { None };
                 // The number of files is bounded far below u32.
                 let slice = |split: &Split| ScanSlice { file: split.file as u32, start: split.start, end: split.end };
                 let scan = RecordScan {
@@ -225,6 +239,7 @@ impl MeshTable {
                     unseen: self.table.guesses.unseen.clone(),
                     texts: self.table.guesses.scanned_texts.clone(),
                     new_members: self.new_members(wanted),
+                    rejects: rejects.cloned(),
                 };
                 let statistics = self.table.statistics.clone().project(Some(&wanted));
                 let table = Arc::clone(&self.table.schema);

@@ -14,6 +14,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::align::align_to_records;
 use super::align_remote::align_remote_to_records;
+use super::csv_parts::{FileHeader, headerless_parts};
 use super::group::Split;
 use super::types::{merge, table_schema};
 use super::{
@@ -50,6 +51,9 @@ pub(super) struct SampledFile {
     splits: Vec<Split>,
     pub(super) columns: Vec<String>,
     pub(super) has_header: bool,
+    pub(super) header: Option<FileHeader>,
+    /// The refusal of a file that can be read in several ways.
+    pub(super) doubt: Option<Error>,
     pub(super) dialect: CsvDialect,
     pub(super) schema: Schema,
     /// The file cannot be split.
@@ -96,9 +100,10 @@ pub(super) async fn open(
     let told = &table.reference.options;
     let opening = &TableOpener { reader, told, store, split_bytes, growing: Semaphore::new(LONG_SAMPLES_AT_ONCE) };
     let csv = table.snapshots.iter().find(|snapshot| format_of(snapshot) == Format::Csv);
+    // A file of unknown format is sniffed under the name of the table's first CSV file.
+    let like = move |file: &FileSnapshot| csv.filter(|_| format_of(file) == Format::Bytes).unwrap_or(file).name.clone();
     let open = |(file, snapshot): (usize, FileSnapshot)| async move {
-        // A file of unknown format is sniffed under the name of the table's first CSV file.
-        let like = csv.filter(|_| format_of(&snapshot) == Format::Bytes).unwrap_or(&snapshot).name.clone();
+        let like = like(&snapshot);
         opening.file(file, snapshot, &like).await
     };
     let mut opened: Vec<SampledFile> = stream::iter(table.snapshots.clone().into_iter().enumerate())
@@ -107,6 +112,16 @@ pub(super) async fn open(
         .try_collect()
         .await?;
     if reader == RecordFormat::Csv {
+        let mut bare = told.clone();
+        bare.csv.header = Some(false);
+        let opening = TableOpener { told: &bare, growing: Semaphore::new(LONG_SAMPLES_AT_ONCE), ..*opening };
+        for file in headerless_parts(&opened) {
+            let snapshot = &table.snapshots[file];
+            opened[file] = Box::pin(opening.file(file, snapshot.clone(), &like(snapshot))).await?;
+        }
+        if let Some(doubt) = opened.iter_mut().find_map(|file| file.doubt.take()) {
+            return Err(doubt);
+        }
         csv::share_header(&mut opened);
     }
     let mut guesses = TypeGuesses::default();
@@ -210,7 +225,9 @@ impl TableOpener<'_> {
             splits: Vec::new(),
             columns: Vec::new(),
             has_header: false,
-            dialect: CsvDialect { drops: self.told.csv.drops, ..CsvDialect::new(first.separator) },
+            header: None,
+            doubt: None,
+            dialect: CsvDialect { drops: self.told.ignores_errors(), ..CsvDialect::new(first.separator) },
             schema: Schema::empty(),
             is_one: false,
             text_fallbacks: Vec::new(),

@@ -24,12 +24,14 @@ pub(super) struct Batcher {
     waiting: BytesMut,
     /// The header and the delimiter of a CSV, once the first batch is taken. Later batches get that header.
     header: Option<(Bytes, u8)>,
+    /// Blank lines are rows unless they end the input, so a batch must not end with one.
+    has_blank_rows: bool,
     lines_taken: u64,
 }
 
 impl Batcher {
     pub(super) fn new(format: Format) -> Self {
-        Self { format, waiting: BytesMut::new(), header: None, lines_taken: 0 }
+        Self { format, waiting: BytesMut::new(), header: None, has_blank_rows: false, lines_taken: 0 }
     }
 
     pub(super) fn push(&mut self, piece: &[u8]) {
@@ -45,10 +47,14 @@ impl Batcher {
         let end =
             self.records_end(bytes_max.min(self.waiting.len())).or_else(|| self.records_end(self.waiting.len()))?;
         if self.format != Format::Csv || self.header.is_some() {
+            let end = self
+                .before_blank_rows(end)
+                .or_else(|| self.before_blank_rows(self.records_end(self.waiting.len())?))?;
             return Some(self.take_up_to(end));
         }
         let dialect = SniffedHeader::with_header("", &self.waiting[..end], &CsvOptions::default())?.dialect;
-        let batch = self.take_up_to(end);
+        self.has_blank_rows = dialect.has_blank_rows;
+        let batch = self.take_up_to(self.before_blank_rows(end)?.max(dialect.skipped_bytes as usize));
         self.header = Some((Bytes::copy_from_slice(&batch.bytes[..dialect.skipped_bytes as usize]), dialect.delimiter));
         Some(batch)
     }
@@ -56,6 +62,15 @@ impl Batcher {
     /// Takes what is left at the end of the input.
     pub(super) fn finish(&mut self) -> Option<Batch> {
         (!self.waiting.is_empty()).then(|| self.take_up_to(self.waiting.len()))
+    }
+
+    /// Moves the end of a batch before the blank lines that may be rows. Returns `None` if it has nothing else.
+    fn before_blank_rows(&self, end: usize) -> Option<usize> {
+        if !self.has_blank_rows {
+            return Some(end);
+        }
+        let line_end = self.waiting[..end].iter().rposition(|byte| !matches!(byte, b'\n' | b'\r'))? + 1;
+        Some(end.min(line_end + 1 + usize::from(self.waiting[line_end..].starts_with(b"\r\n"))))
     }
 
     fn take_up_to(&mut self, end: usize) -> Batch {
