@@ -16,9 +16,25 @@ from pyiceberg.table.update import AddSnapshotUpdate, SetSnapshotRefUpdate
 from pyiceberg.typedef import Record
 
 
+class HintingCatalog(SqlCatalog):
+    """Writes a version hint after each commit, so that its tables can be read by their folders."""
+
+    def create_table(self, *args: Any, **kwargs: Any) -> Any:
+        return with_hint(super().create_table(*args, **kwargs))
+
+    def commit_table(self, *args: Any, **kwargs: Any) -> Any:
+        return with_hint(super().commit_table(*args, **kwargs))
+
+
+def with_hint(committed: Any) -> Any:
+    metadata = Path(committed.metadata_location.removeprefix("file://"))
+    metadata.with_name("version-hint.text").write_text(metadata.name)
+    return committed
+
+
 def catalog_in(folder: Path) -> Any:
     """A catalogue with the namespace `shop`, whose tables lie in `folder`/shop/."""
-    catalog = SqlCatalog("test", uri=f"sqlite:///{folder}/catalog.db", warehouse=folder.as_uri())
+    catalog = HintingCatalog("test", uri=f"sqlite:///{folder}/catalog.db", warehouse=folder.as_uri())
     catalog.create_namespace("shop")
     return catalog
 

@@ -86,7 +86,8 @@ def test_copy_puts_each_value_into_its_column(db: shoal.Folder) -> None:
     run(db, "CREATE TABLE s.t (p INT, n INT); COPY s.t FROM 'parts/' (FORMAT parquet); COPY s.t FROM 'a.csv'")
     assert run(db, "FROM s.t ORDER BY p") == [(1, 2), (3, 4)]
     Path("bad.csv").write_text("1,2026-01-01,007\nx,2026-01-02,a\n3,never,b\n")
-    run(db, "CREATE TABLE s.u (n INT, day DATE, code VARCHAR); COPY s.u FROM 'bad.csv' (IGNORE_ERRORS)")
+    with pytest.warns(UserWarning, match="skipped 2 of 3 rows"):
+        run(db, "CREATE TABLE s.u (n INT, day DATE, code VARCHAR); COPY s.u FROM 'bad.csv' (IGNORE_ERRORS)")
     assert run(db, "FROM s.u") == [(1, date(2026, 1, 1), "007")]
     with pytest.raises(shoal.Error, match="spells the bytes of p"):
         run(db, "CREATE TABLE s.b (n INT, p BYTEA); COPY s.b FROM 'a.csv'")

@@ -244,11 +244,18 @@ def test_the_current_metadata_file_is_found_or_the_doubt_is_named(catalog: Any) 
     table = numbers(catalog, range(1), range(1, 2))
     _, one_row, two_rows = sorted(Path("shop/t/metadata").glob("*.metadata.json"))
     assert ids(f"iceberg_scan('{one_row}')") == [0]
+    # The last commit may have failed, unless a hint names its file.
+    hint = one_row.with_name("version-hint.text")
+    hint.write_text(one_row.name)
+    assert f"iceberg_scan('{two_rows}')" in refusal()
+    hint.unlink()
+    assert f"iceberg_scan('{two_rows}')" in refusal()
     shutil.copytree("shop/t", "hadoop", ignore=shutil.ignore_patterns("*.json"))
     shutil.copy(one_row, "hadoop/metadata/v9.metadata.json")
     Path("hadoop/metadata/v10.gz.metadata.json").write_bytes(gzip.compress(two_rows.read_bytes()))
     catalog.drop_table("shop.t")
     numbers(catalog, range(5, 6))
+    hint.unlink()
     assert "two tables" in refusal()
     shutil.copy(two_rows, two_rows.with_name(f"00002-{uuid.uuid4()}.metadata.json"))
     assert "two metadata files" in refusal()
@@ -261,7 +268,7 @@ def test_the_current_metadata_file_is_found_or_the_doubt_is_named(catalog: Any) 
     later |= {"last-updated-ms": later["last-updated-ms"] + 1, "current-snapshot-id": -1}
     moved = Path(f"hadoop/metadata/00000-{uuid.uuid4()}.metadata.json")
     moved.write_text(json.dumps(later))
-    assert ids("'hadoop/'") == []
+    assert moved.name in refusal("'hadoop/'")
     moved.unlink()
     next(Path("hadoop/data").iterdir()).unlink()
     assert "does not exist" in refusal("'hadoop'")
@@ -315,7 +322,6 @@ def test_a_table_is_read_from_a_web_server_and_through_a_rest_catalogue(
     table.update_spec().add_identity("part").commit()
     table.append(rows)
     metadata = local(table.metadata_location)
-    metadata.with_name("version-hint.text").write_text(metadata.name)
     assert ours(f"iceberg_scan('{url}/shop/t')") == by_id(rows)
 
     answers["/api/v1/config?warehouse=my%20lake"] = {"defaults": {"prefix": "no"}, "overrides": {"prefix": "w/1"}}

@@ -110,11 +110,13 @@ def test_a_transactional_table_is_refused_and_its_base_is_read(spark, tmp_path):
 
 
 @pytest.mark.parametrize("compacted", ["base_0000002_v0000009", "delta_0000001_0000002"])
-def test_an_insert_only_table_is_refused_while_it_has_rows_twice(tmp_path, compacted):
+def test_an_insert_only_table_is_refused_unless_its_writes_are_named_and_differ(tmp_path, compacted):
     for folder in ["delta_0000001_0000001_0000", "delta_0000001_0000001_0001", "delta_0000002_0000002_0000"]:
         write(tmp_path / f"t/p=1/{folder}/000000_0", n=[1])
     write(tmp_path / f"t/p=2/{compacted}/000000_0", n=[1])
-    assert sql(tmp_path, "SELECT sum(n) FROM 't/'") == ["4"]
+    with pytest.raises(Exception, match="may have been aborted"):
+        sql(tmp_path, "SELECT sum(n) FROM 't/'")
+    assert sql(tmp_path, f"SELECT sum(n) FROM read_orc(['t/p=1/delta_*/*', 't/p=2/{compacted}/'])") == ["4"]
     write(tmp_path / f"t/p=1/{compacted}/000000_0", n=[1, 1, 1])
     with pytest.raises(Exception, match=f"{compacted}.* replaces"):
         sql(tmp_path, "SELECT sum(n) FROM 't/'")

@@ -1,6 +1,9 @@
 //! CSV files as people have them: right values, on one peer and on several, in
 //! one part and in many.
 
+mod all_rows;
+mod rejects;
+
 use std::sync::Arc;
 
 use shoal_types::{Error, Result};
