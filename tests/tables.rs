@@ -355,7 +355,7 @@ fn a_repeated_script_goes_on_with_the_rows_of_its_temporary_table() {
 }
 
 #[test]
-fn a_temporary_table_spells_dates_as_its_file_does_and_hides_no_table_from_a_view() {
+fn a_temporary_table_has_the_types_of_its_file_and_hides_no_table_from_a_view() {
     let mesh = Mesh::of(1);
     let peer = &mesh.peers[0];
     let files = "COPY (FROM (VALUES ('27/01/2026'), ('15/03/2026')) v(day)) TO 'shoal://raw/days.csv'; \
@@ -363,10 +363,9 @@ fn a_temporary_table_spells_dates_as_its_file_does_and_hides_no_table_from_a_vie
     peer.ok(&["sql", files]);
     let copy = "CREATE TEMP TABLE days AS SELECT day AS d FROM 'raw/days.csv'";
     assert_eq!(rows(peer, &format!("{copy}; FROM days WHERE d > '2026-02-01'")), ["2026-03-15"]);
-    // A change keeps the spelling, and the texts.
-    let change = format!("{copy}; INSERT INTO days VALUES ('14/04/2026'); DELETE FROM days WHERE d < '2026-02-01'");
+    let change = format!("{copy}; INSERT INTO days VALUES ('2026-04-14'); DELETE FROM days WHERE d < '2026-02-01'");
     let later = format!("{change}; SELECT CAST(d AS VARCHAR) FROM days WHERE d < '2026-04-01'");
-    assert_eq!(rows(peer, &later), ["15/03/2026"]);
+    assert_eq!(rows(peer, &later), ["2026-03-15"]);
     peer.fails(1, &["sql", &format!("{copy}; FROM days, shop.v")]);
 }
 

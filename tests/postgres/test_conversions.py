@@ -105,20 +105,12 @@ def test_what_is_made_of_a_file_filters_and_sorts_as_its_values_do(
             assert ids(f"SELECT id FROM {table} WHERE {column} = (SELECT max({column}) FROM {table})") == order[-1:]
 
 
-def test_dates_of_another_spelling_are_not_stored_among_those_of_a_table(mesh: Server, db: Any, tmp_path: Path) -> None:
+def test_dates_of_two_spellings_are_one_type_in_a_table(mesh: Server, db: Any, tmp_path: Path) -> None:
     for name, days in ("us", "1,01/20/2026"), ("eu", "7,03/04/2026\n8,25/04/2026"):
         (tmp_path / "days.csv").write_text(f"id,day\n{days}\n")
         mesh.run("put", str(tmp_path / "days.csv"), f"spelled/{name}.csv")
     db.execute("CREATE TABLE us_days AS FROM 'spelled/us.csv'")
-    db.execute("COMMENT ON COLUMN us_days.day IS 'as ordered'")
-    for statement in [
-        "INSERT INTO us_days FROM 'spelled/eu.csv'",
-        "UPDATE us_days t SET day = s.day FROM 'spelled/eu.csv' s WHERE s.id = 7",
-        "MERGE INTO us_days t USING 'spelled/eu.csv' s ON t.id = s.id WHEN NOT MATCHED THEN INSERT VALUES (s.id, s.day)",
-    ]:
-        with pytest.raises(psycopg.Error, match="spelled otherwise"):
-            db.execute(statement)
-    db.execute("INSERT INTO us_days FROM read_csv('spelled/eu.csv', dateformat => '%d/%m/%Y')")
+    db.execute("INSERT INTO us_days FROM 'spelled/eu.csv'")
     assert db.execute("SELECT id FROM us_days WHERE day = '2026-04-03'").fetchall() == [(7,)]
 
 

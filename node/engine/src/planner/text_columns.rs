@@ -27,7 +27,7 @@ use shoal_tables::spelling::{TextMeaning, carrier_name, with_leaf_type};
 use shoal_tables::table::{ComputedColumns, TableSnapshot, TextFallback, TypeGuesses};
 use shoal_types::Error;
 
-use self::origins::{ColumnOrigins, Origin};
+use self::origins::{ColumnOrigins, Expectation, Origin};
 use super::session_pool::register;
 use crate::front_end::{ParsedQuery, RowUse};
 
@@ -57,8 +57,7 @@ pub(super) struct TextFindings {
     computed: ComputedColumns,
     texts: Vec<shoal_tables::spelling::TextColumn>,
     fallbacks: Vec<TextFallback>,
-    /// Whether the query says `real_types => true`.
-    expects_types: bool,
+    expectation: Expectation,
     /// The first name or pattern of its files, unless it is a Delta or Iceberg table.
     loaded_from: Option<String>,
 }
@@ -78,7 +77,11 @@ impl TextFindings {
             computed: std::mem::take(&mut guesses.computed),
             texts: std::mem::take(&mut guesses.texts),
             fallbacks: std::mem::take(&mut guesses.text_fallbacks),
-            expects_types: table.reference.options.has_real_types(),
+            expectation: match &table.reference.options {
+                options if options.has_real_types() => Expectation::Types,
+                options if options.is_read_as_stored => Expectation::StoredAsWritten,
+                _ => Expectation::Unknown,
+            },
             loaded_from: table.reference.patterns.first().filter(|_| table.delta.is_none()).cloned(),
         }
     }
@@ -145,7 +148,7 @@ impl TextColumns {
             for text in &findings.texts {
                 match text.meaning {
                     TextMeaning::Document if !query.has_documents() => {}
-                    _ => origins.add_text(name, text, findings.expects_types),
+                    _ => origins.add_text(name, text, findings.expectation),
                 }
             }
             if findings.loaded_from.as_ref().is_some_and(|files| query.loads_exactly(files)) {

@@ -53,7 +53,8 @@ impl StatementRequest<'_> {
             let has_clock = |of: &DataType| of.is_temporal() && *of != DataType::Date32;
             let is_printed =
                 is_postgres && to.is_string() && at.is_some_and(|at| has_clock(given.field(at).data_type()));
-            let may_change = has_files && at.is_some_and(|at| !is_lossless(given.field(at).data_type(), to));
+            let changes = |from: &DataType| !is_lossless(from, to) || to.is_string() && is_value(from);
+            let may_change = has_files && at.is_some_and(|at| changes(given.field(at).data_type()));
             needs_check |= may_change;
             if let Some(at) = at.filter(|at| {
                 is_local

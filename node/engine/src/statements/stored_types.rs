@@ -42,6 +42,11 @@ impl StatementRequest<'_> {
         scanned.follow(&plan, &outputs).map_err(planning_error)?;
         let mut given: Vec<_> = scanned.0.into_iter().filter_map(|(key, it)| Some((key, exact_type(it)?))).collect();
         given.sort();
+        query
+            .tables
+            .iter_mut()
+            .filter(|table| table.infers_types())
+            .for_each(|it| it.reference.options.is_read_as_stored = true);
         for ((name, column), sql_type) in given {
             let is_it = |table: &&mut TableSnapshot| table.reference.table_reference() == name;
             query.tables.iter_mut().filter(is_it).for_each(|table| table.read_column_as(&column, &sql_type));

@@ -19,7 +19,7 @@ use shoal_sql::RowAction;
 use shoal_tables::spelling::{READ_TEXT, Reading, TextMeaning};
 use shoal_types::Error;
 
-use super::origins::{OriginScope, Origins};
+use super::origins::{Expectation, OriginScope, Origins};
 
 /// Functions whose result depends on the order or the size of their arguments, or that read them as times.
 const OF_VALUES: [&str; 17] = [
@@ -162,7 +162,11 @@ fn check_call(call: &ScalarFunction, scope: &OriginScope) -> DfResult<()> {
         (RowAction::ASSIGN, [value, column, _]) if is_value(&scope.data_type(column)) => {
             return use_as_value(value, scope);
         }
-        (RowAction::ASSIGN, _) => return Ok(()),
+        (RowAction::ASSIGN, [value, column, _]) => {
+            let expects_text = |origin: &_| scope.known.expectation(*origin) == Expectation::StoredAsWritten;
+            let is_text = scope.data_type(column).is_string() && scope.origins(value).iter().any(expects_text);
+            return if is_text { use_as_text(value, scope) } else { Ok(()) };
+        }
         ("coalesce" | "nvl" | "ifnull" | "nullif", args) => {
             return check_comparison(&Vec::from_iter(args), false, scope);
         }
@@ -246,7 +250,8 @@ fn use_as_text(operand: &Expr, scope: &OriginScope) -> DfResult<()> {
 
 /// Returns a column that the operand passes on, and that the reader has typed without being asked to.
 fn typed<'a>(operand: &Expr, scope: &OriginScope<'a>) -> Option<(&'a Reading, &'a Error)> {
-    let origins = scope.origins(operand).into_iter().filter(|origin| !scope.known.expects_type(*origin));
+    let origins =
+        scope.origins(operand).into_iter().filter(|origin| scope.known.expectation(*origin) != Expectation::Types);
     origins.filter_map(|origin| scope.known.meaning(origin)).find_map(|meaning| match meaning {
         TextMeaning::Typed { reading, refusal, .. } if scope.data_type(operand) == reading.data_type => {
             Some((reading, refusal))

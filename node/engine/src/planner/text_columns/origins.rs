@@ -43,11 +43,20 @@ pub(super) enum Origin {
 
 pub(super) type Origins = BTreeSet<Origin>;
 
+/// What a query is known to expect of the columns that a reader types.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Expectation {
+    Unknown,
+    /// It says `real_types => true`.
+    Types,
+    /// A column of text in a table gets the file's own text.
+    StoredAsWritten,
+}
+
 /// The columns that a pass follows.
 #[derive(Default)]
 pub(super) struct ColumnOrigins<'a> {
-    /// Each with whether the query expects it to be typed.
-    texts: Vec<(&'a TextColumn, bool)>,
+    texts: Vec<(&'a TextColumn, Expectation)>,
     by_column: HashMap<(&'a TableReference, &'a str), Origins>,
     loaded: HashSet<&'a TableReference>,
     marks_documents: bool,
@@ -58,12 +67,12 @@ impl<'a> ColumnOrigins<'a> {
         Self { marks_documents, ..Self::default() }
     }
 
-    pub(super) fn add_text(&mut self, table: &'a TableReference, text: &'a TextColumn, expects_types: bool) {
+    pub(super) fn add_text(&mut self, table: &'a TableReference, text: &'a TextColumn, expectation: Expectation) {
         let origin = match text.meaning {
             TextMeaning::Document => Origin::Document,
             _ => Origin::Text(self.texts.len()),
         };
-        self.texts.push((text, expects_types));
+        self.texts.push((text, expectation));
         self.by_column.entry((table, &text.path[0])).or_default().insert(origin);
     }
 
@@ -79,11 +88,11 @@ impl<'a> ColumnOrigins<'a> {
         Some(&self.text(origin)?.0.meaning)
     }
 
-    pub(super) fn expects_type(&self, origin: Origin) -> bool {
-        self.text(origin).is_some_and(|(_, expects_types)| expects_types)
+    pub(super) fn expectation(&self, origin: Origin) -> Expectation {
+        self.text(origin).map_or(Expectation::Unknown, |(_, expectation)| expectation)
     }
 
-    fn text(&self, origin: Origin) -> Option<(&'a TextColumn, bool)> {
+    fn text(&self, origin: Origin) -> Option<(&'a TextColumn, Expectation)> {
         if let Origin::Text(at) = origin { self.texts.get(at).copied() } else { None }
     }
 

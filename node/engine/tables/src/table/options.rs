@@ -36,6 +36,8 @@ pub struct ReadOptions {
     pub is_case_sensitive: bool,
     /// Whether the query says `real_types => true`, and so takes no typed column for text by mistake.
     pub(crate) has_real_types: bool,
+    /// Whether a write has chosen the columns that it reads as text. It may store no other typed one as text.
+    pub is_read_as_stored: bool,
 }
 
 /// Options of `read_csv`, each with its other names.
