@@ -21,7 +21,7 @@ use arrow::datatypes::{DataType, Schema};
 use shoal_formats::spelling::Spelling;
 use shoal_types::Error;
 
-pub(crate) use self::converter::TextConverter;
+pub(crate) use self::converter::{TextConverter, as_decoded};
 pub use self::converter::{LateValues, ScannedText};
 pub(crate) use self::evidence::TextEvidence;
 pub use self::function::READ_TEXT;

@@ -54,21 +54,14 @@ impl TextConverter {
         if scan.texts.is_empty() {
             return Ok(None);
         }
-        let mut fields: Vec<Field> = table.fields().iter().map(|field| field.as_ref().clone()).collect();
         let mut conversions = Vec::new();
         for (column, path, data_type) in leaves(table) {
             let Some(at) = scan.projection.iter().position(|wanted| *wanted == column) else { continue };
             let Some(text) = scan.texts.iter().find(|text| text.path == path) else { continue };
-            if !data_type.is_string() {
-                let of = fields[column].data_type();
-                let written = if of.is_nested() { DataType::Utf8 } else { DataType::Utf8View };
-                let decoded = with_leaf_type(of, &path[1..], &written);
-                fields[column].set_data_type(decoded);
-            }
             let is_told = scan.told.contains(&path[0]);
             conversions.push((at, path, Reading { data_type, spelling: text.spelling }, is_told));
         }
-        let (decoded, output) = (Arc::new(Schema::new(fields)), Arc::new(table.project(&scan.projection)?));
+        let (decoded, output) = (Arc::new(as_decoded(table, &scan.texts)), Arc::new(table.project(&scan.projection)?));
         Ok((!conversions.is_empty()).then_some(Self { decoded, conversions, output }))
     }
 
@@ -98,6 +91,18 @@ impl TextConverter {
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
         Ok(RecordBatch::try_new_with_options(Arc::clone(&self.output), columns, &options)?)
     }
+}
+
+/// Returns a table's columns as its decoders see them: with text in place of the values that are converted.
+pub(crate) fn as_decoded(table: &Schema, texts: &[ScannedText]) -> Schema {
+    let mut fields: Vec<Field> = table.fields().iter().map(|field| field.as_ref().clone()).collect();
+    for ScannedText { path, .. } in texts {
+        let Some(field) = fields.iter_mut().find(|field| *field.name() == path[0]) else { continue };
+        let written = if field.data_type().is_nested() { DataType::Utf8 } else { DataType::Utf8View };
+        let decoded = with_leaf_type(field.data_type(), &path[1..], &written);
+        field.set_data_type(decoded);
+    }
+    Schema::new(fields)
 }
 
 impl Reading {

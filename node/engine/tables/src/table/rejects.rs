@@ -9,6 +9,7 @@ use shoal_types::{Error, Result};
 
 use super::{OpenTable, PathColumns, ScanFormat, Split, TypeGuesses};
 use crate::scan::{RejectOutput, RejectScan};
+use crate::spelling::as_decoded;
 
 impl OpenTable {
     /// Whether its scans skip the records that do not fit.
@@ -25,7 +26,7 @@ impl OpenTable {
         let columns = self.schema.project(&in_files).map_err(|error| Error::bug(error.to_string()))?;
         let rejects = RejectScan {
             output,
-            columns: encode_schema(&columns).map_err(planning_error)?,
+            columns: encode_schema(&as_decoded(&columns, &self.guesses.scanned_texts)).map_err(planning_error)?,
             told: self.guesses.told.clone(),
             unseen: self.guesses.unseen.clone(),
         };
