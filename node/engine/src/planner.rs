@@ -79,6 +79,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use shoal_arrow::error::planning_error;
 use shoal_arrow::walk::Walk;
 use shoal_ports::Planning;
+use shoal_sql::Session;
 use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, FragmentId, JobPlan, ProgramNeeds, Result};
 
@@ -167,13 +168,17 @@ impl Planner {
         sink: Sink,
     ) -> Result<PlannedJob> {
         let identity = key.map(|key| PlanIdentity::new(&query.source, key));
-        let mut pipes = BTreeSet::new();
-        let planned =
-            match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink, &mut pipes)).await {
+        let (mut pipes, mut notices) = (BTreeSet::new(), BTreeSet::new());
+        let found = (&mut pipes, &mut notices);
+        let mut planned =
+            match Box::pin(self.plan_stages(query, identity, task_memory_bytes, planning, &sink, found)).await {
                 Ok(planned) => planned,
                 Err(Fallback::Failed(error)) => return Err(error),
                 Err(Fallback::SingleTask(why)) => self.single_task_job(query, &why, sink, pipes)?,
             };
+        if !notices.is_empty() {
+            planned.job = with_answer_metadata(planned.job, Session::WARNING_KEY, Vec::from_iter(notices).join("\n"))?;
+        }
         if planned.job.stages.iter().any(|stage| stage.fragment.len() > FRAGMENT_BYTES_MAX) {
             let what = format!("a stage's plan has more than {} MiB", FRAGMENT_BYTES_MAX >> 20);
             return Err(Error::invalid(what, "rows that come with a query are part of it: put them into a file"));
@@ -181,7 +186,7 @@ impl Planner {
         Ok(planned)
     }
 
-    /// Sets `pipes` also if the plan cannot be cut.
+    /// Sets `pipes` and the `notices` of skipped rows also if the plan cannot be cut.
     async fn plan_stages(
         &self,
         query: &PreparedQuery,
@@ -189,7 +194,7 @@ impl Planner {
         task_memory_bytes: u64,
         planning: &Arc<dyn Planning>,
         sink: &Sink,
-        pipes: &mut BTreeSet<ProgramNeeds>,
+        (pipes, notices): (&mut BTreeSet<ProgramNeeds>, &mut BTreeSet<String>),
     ) -> Result<PlannedJob, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (mut state, store, logical) = self.logical_plan(query, source, None).await?;
@@ -217,7 +222,7 @@ impl Planner {
             refutable,
             has_displays: identity.is_none(),
         };
-        found.warnings.extend(Box::pin(skipped_rows::count_skipped_rows(&context, query, &logical)).await?);
+        *notices = Box::pin(skipped_rows::count_skipped_rows(&context, query, &logical)).await?;
         let is_time_independent =
             !has_pipes && !is_refuted && plan_cache::is_time_independent(&logical).map_err(planning_error)?;
         let is_unordered = is_sorted_only_for_windows(&logical).map_err(planning_error)?;

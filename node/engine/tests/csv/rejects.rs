@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use shoal_sql::Session;
 use shoal_types::Error;
 
 use super::meshes;
@@ -10,7 +11,7 @@ use crate::mesh::Mesh;
 /// Returns the rows of a statement, and the notice of its answer.
 async fn answer(mesh: &Arc<Mesh>, sql: &str) -> (Vec<String>, String) {
     let answer = mesh.sql(sql).await.unwrap_or_else(|error| panic!("{sql}: {error:?}"));
-    (answer.lines(), answer.warning().unwrap_or_default().to_owned())
+    (answer.lines(), answer.schema.metadata().get(Session::WARNING_KEY).cloned().unwrap_or_default())
 }
 
 fn query_in(notice: &str) -> &str {
