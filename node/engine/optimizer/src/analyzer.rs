@@ -22,6 +22,7 @@ mod nan_constants;
 mod null_offsets;
 mod operands;
 mod overflow;
+mod raising_terms;
 mod range_frames;
 mod range_overflow;
 mod rewrite_expressions;
@@ -53,6 +54,7 @@ pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = lateral_unnest::analyze(plan)?;
     let plan = keep_order::analyze(plan)?;
     let plan = intersect_except_all::analyze(plan)?;
+    let plan = raising_terms::analyze(plan)?;
     let plan = like_patterns::analyze(plan)?;
     let plan = overflow::analyze(plan)?;
     let plan = time_units::analyze(plan)?;
