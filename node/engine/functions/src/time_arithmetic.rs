@@ -22,11 +22,15 @@ pub(crate) struct TimeArithmeticPlanner;
 impl ExprPlanner for TimeArithmeticPlanner {
     fn plan_binary_op(&self, expr: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
         use BinaryOperator::{Divide, Eq, Gt, GtEq, Lt, LtEq, Minus, Multiply, NotEq, Plus};
-        if matches!(expr.op, Eq | NotEq | Lt | LtEq | Gt | GtEq)
-            && matches!(expr.right, Expr::Literal(ScalarValue::Utf8(_), _))
-            && expr.left.get_type(schema).is_ok_and(|of| is_span(&of))
-        {
-            return Ok(PlannerResult::Original(RawBinaryExpr { right: cast(expr.right, INTERVAL), ..expr }));
+        if matches!(expr.op, Eq | NotEq | Lt | LtEq | Gt | GtEq) {
+            let is = |side: &Expr, wanted: fn(&DataType) -> bool| side.get_type(schema).is_ok_and(|of| wanted(&of));
+            let RawBinaryExpr { op, mut left, mut right } = expr;
+            if is(&right, DataType::is_string) && is(&left, is_span) {
+                right = cast(right, INTERVAL);
+            } else if is(&right, is_span) && is(&left, DataType::is_string) {
+                left = cast(left, INTERVAL);
+            }
+            return Ok(PlannerResult::Original(RawBinaryExpr { op, left, right }));
         }
         let is_sum = matches!(expr.op, Plus | Minus);
         if !is_sum && !matches!(expr.op, Multiply | Divide) {
