@@ -31,8 +31,9 @@ def reason(case: Case, dialect: str, is_refused: bool) -> str | None:
         if case.context == "+" and operands == {"opens"}:
             return "two times of day add up to an interval, as released"
         return None
-    if has_text and operands & (NUMBERS | {"raw"}) and case.context in MERGING:
-        return "a text in one column with numbers or bytes makes text of them, as released"
+    may_be_text = operands & TEXTS or "raw" in operands or not operands & {"'7'", "'8.37'"}
+    if has_text and may_be_text and operands & (NUMBERS | {"raw"}) and case.context in MERGING:
+        return "a column of text or a word in one column with numbers or bytes makes text of them, as released"
     if has_text and case.context == "INSERT" and case.source in TIMES_AS_TEXT:
         return "a value of CSV or JSON is stored in a VARCHAR as it was written"
     if "single" in operands or "8.37" in operands and dialect == "shoal" and case.context == "%":

@@ -3,6 +3,7 @@
 
 mod balancing;
 mod blocks;
+mod common_types;
 mod compressed;
 mod csv;
 mod delta_scans;
@@ -37,6 +38,7 @@ mod spellings;
 mod stopping;
 mod stored_formats;
 mod subqueries;
+mod time_zones;
 mod top_k;
 mod tpch;
 mod transactions;

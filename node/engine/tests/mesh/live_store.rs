@@ -134,7 +134,7 @@ impl Mesh {
         })
     }
 
-    fn change<T>(&self, name: &str, change: impl FnOnce(&mut Live) -> T) -> T {
+    pub(crate) fn change<T>(&self, name: &str, change: impl FnOnce(&mut Live) -> T) -> T {
         change(Arc::make_mut(self.live.lock().unwrap().get_mut(name).unwrap()))
     }
 }

@@ -18,7 +18,7 @@ macro_rules! scripts {
 }
 
 scripts! {
-    columns conversions correlated everyday functions grouping joins names nested numbers order patterns random sets
+    columns common_types conversions correlated errors everyday functions grouping joins names nested numbers order patterns random sets
     sizes subqueries times using
 }
 
