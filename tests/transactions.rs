@@ -2,6 +2,7 @@
 
 mod bank;
 mod command;
+mod keys;
 mod scripts;
 
 use std::io::Write;

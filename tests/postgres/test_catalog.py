@@ -263,7 +263,8 @@ def test_a_view_keeps_its_dialect(mesh: Server, db: Any) -> None:
 @pytest.mark.parametrize(
     ("statement", "words"),
     [
-        ("CREATE UNIQUE INDEX i ON t (a)", "an index is not supported"),
+        ("CREATE UNIQUE INDEX i ON t (a) WHERE a > 0", "with WHERE, is not supported"),
+        ("ALTER TABLE t OWNER TO ada", "OWNER TO another role is not supported"),
         ("CREATE INDEX ON nothing (a)", "there is no table"),
         ("SELECT count(b.*) FROM pg_am a LEFT JOIN pg_am b ON false", "over an outer join"),
         ("SELECT 'tea'::jsonb || '{}'", "JSON"),

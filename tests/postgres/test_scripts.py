@@ -54,7 +54,7 @@ DROP DATABASE IF EXISTS records;
 CREATE DATABASE records WITH ENCODING 'UTF8';
 \c records;
 CREATE TABLE artist (artist_id INT NOT NULL, name VARCHAR(120), CONSTRAINT artist_pkey PRIMARY KEY (artist_id));
-CREATE TABLE album (id INT PRIMARY KEY, code TEXT UNIQUE, artist_id INT REFERENCES artist (artist_id) ON DELETE CASCADE);
+CREATE TABLE album (id INT PRIMARY KEY, code TEXT UNIQUE, artist_id INT REFERENCES artist (artist_id));
 ALTER TABLE album ADD CONSTRAINT album_fkey FOREIGN KEY (artist_id) REFERENCES artist (artist_id) ON DELETE NO ACTION;
 ALTER TABLE album OWNER TO CURRENT_USER;
 CREATE INDEX album_idx ON album (artist_id);
@@ -135,14 +135,16 @@ def test_files_become_a_table_only_if_it_keeps_all_that_they_have(db: Any, mesh:
     assert db.execute("SELECT * FROM plain.paid").fetchall() == [(1, 1.5)]
 
 
-def test_a_script_with_a_database_and_keys_loads_twice_with_warnings(mesh: Server) -> None:
+def test_a_script_with_a_database_and_keys_loads_twice(mesh: Server) -> None:
     for _ in range(2):
         done = mesh.attempt_program("psql", "-X", "-v", "ON_ERROR_STOP=1", stdin=SHOP.encode())
-        assert done.returncode == 0 and done.stderr.count(b"keys are neither enforced") == 3, done.stderr
+        assert done.returncode == 0, done.stderr
     with mesh.connect(dbname="records") as db:
         assert db.execute("SELECT name FROM artist").fetchall() == [("Tones",)]
         with pytest.raises(psycopg.errors.NotNullViolation):
             db.execute("INSERT INTO album (code) VALUES ('a')")
+        with pytest.raises(psycopg.errors.ForeignKeyViolation):
+            db.execute("INSERT INTO album VALUES (1, 'a', 2)")
     with pytest.raises(psycopg.OperationalError, match="does not exist"):
         mesh.connect(dbname="none")
 

@@ -39,6 +39,7 @@
 //! - `python_calls`: runs the Python functions of SQL.
 //! - `live`: reads sources and materialized views, and computes their steps.
 //! - `writer`: turns rows into files, and commits them.
+//! - `keys`: checks commits against primary, unique and foreign keys.
 //! - `kept_rows`: keeps the rows of a query for later ones.
 //! - `planner`: turns a query into the stages of a job.
 //! - `task`: runs one task within its memory.
@@ -54,6 +55,7 @@ mod engine;
 mod front_end;
 pub mod internals;
 mod kept_rows;
+mod keys;
 mod live;
 mod planner;
 mod postgres;

@@ -21,6 +21,7 @@ mod encoder;
 mod exec;
 mod files;
 mod folder;
+mod identity;
 mod in_place;
 mod lines;
 mod load;
@@ -55,6 +56,7 @@ pub(crate) use self::commit::{RowCounts, change_summary};
 pub(crate) use self::encoder::FileFormat;
 pub(crate) use self::exec::{WriteExec, WriteStep};
 pub(crate) use self::folder::FolderMode;
+pub(crate) use self::identity::{NumberedColumn, always_generated};
 pub(crate) use self::load::load_function;
 pub(crate) use self::read_partitions::{PartitionCondition, ReadPartitions};
 pub(crate) use self::row_rules::{RowRule, RowRules};
@@ -62,6 +64,7 @@ pub(crate) use self::rules_step::JudgedRows;
 use self::rules_step::RulesStep;
 pub(crate) use self::single_match::{several_matches, single_match_function};
 pub(crate) use self::z_order::z_order_function;
+use crate::keys::RelatedNames;
 use crate::planner::has_fixed_partitions;
 
 /// The rows of a partitioned table are spread over at most this many tasks.
@@ -78,6 +81,9 @@ pub(crate) struct WritePlan {
     pub judged: JudgedRows,
     /// The query's column that orders the rows of each partition. Only a write without rules has one.
     pub order: Option<usize>,
+    pub numbered: Vec<NumberedColumn>,
+    /// For a table with keys, the folder that its name stands for, and the tables that its check may open.
+    pub keys: (String, RelatedNames),
 }
 
 /// How rows become files.
@@ -142,7 +148,8 @@ pub(crate) enum WriteDestination {
 impl WritePlan {
     /// A write without rules.
     pub(crate) fn new(files: FileLayout, destination: WriteDestination, is_gathered: bool) -> Self {
-        Self { files, destination, is_gathered, rules: RowRules::default(), judged: JudgedRows::New, order: None }
+        let (rules, numbered, keys) = Default::default();
+        Self { files, destination, is_gathered, rules, judged: JudgedRows::New, order: None, numbered, keys }
     }
 
     /// Says that the write of a table depends only on these of its partitions.
@@ -161,8 +168,17 @@ impl WritePlan {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let step = |step, input| WriteExec::try_new(Arc::new(step), input, runner.cloned()).map(Arc::new);
         let (mut files, is_fixed) = (self.files.clone(), has_fixed_partitions(&plan));
-        if !self.rules.rules.is_empty() || files.records_changes || self.judged == JudgedRows::AllInPlace {
-            let rules = RulesStep { files: files.clone(), rules: self.rules.clone(), judged: self.judged };
+        if !self.rules.rules.is_empty()
+            || !self.numbered.is_empty()
+            || files.records_changes
+            || self.judged == JudgedRows::AllInPlace
+        {
+            let rules = RulesStep {
+                files: files.clone(),
+                rules: self.rules.clone(),
+                judged: self.judged,
+                numbered: self.numbered.clone(),
+            };
             plan = step(WriteStep::Rules(rules), plan)?;
             let width = files.sources.len();
             (files.sources, files.action) = ((0..width).map(Some).collect(), Some(width));

@@ -38,6 +38,7 @@ pub(super) struct Mesh {
     objects: Arc<MemoryStore>,
     live: Mutex<BTreeMap<String, Arc<Live>>>,
     jobs: AtomicU64,
+    bytes_read: AtomicU64,
     /// Where random choices of the mesh (who runs what, in which order) come from.
     odds: AtomicU64,
     _dirs: Vec<TempDir>,
@@ -118,6 +119,7 @@ impl Mesh {
             objects: Arc::default(),
             live: Mutex::default(),
             jobs: AtomicU64::new(0),
+            bytes_read: AtomicU64::new(0),
             odds: AtomicU64::new(peers as u64),
             _dirs: dirs,
         })
@@ -145,6 +147,11 @@ impl Mesh {
 
     pub(super) fn store_calls(&self) -> usize {
         self.objects.calls.load(Ordering::SeqCst)
+    }
+
+    /// The bytes that planners and tasks have read from chunks.
+    pub(super) fn bytes_read(&self) -> u64 {
+        self.bytes_read.load(Ordering::SeqCst)
     }
 
     pub(super) fn names(&self) -> Vec<String> {
@@ -309,6 +316,8 @@ impl Mesh {
     fn read(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<Bytes> {
         let chunks = self.objects.chunks.lock().unwrap();
         let bytes = chunks.get(&chunk).ok_or(Error::ChunkLost { chunk })?;
+        self.bytes_read
+            .fetch_add(range.map_or(bytes.len() as u64, |(start, end)| (end - start).into()), Ordering::SeqCst);
         Ok(match range {
             None => bytes.clone(),
             Some((start, end)) => bytes.slice(start as usize..end as usize),

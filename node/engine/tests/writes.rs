@@ -1,5 +1,7 @@
 //! Writes that race, or whose tasks run twice.
 
+mod keys;
+
 use std::sync::Arc;
 
 use shoal_ports::Compute;

@@ -120,7 +120,7 @@ impl StatementKind {
             "UNLISTEN" => Some(Self::Unlisten),
             "LISTEN" | "NOTIFY" => return Err(PgError::unsupported(verb, "follow a source with: shoal tail")),
             "PREPARE" | "EXECUTE" => return Err(PgError::unsupported(verb, "let the driver prepare the statement")),
-            "ANALYZE" | "CREATE" | "ALTER" => Tuning::of(sql).map(Self::Tuning),
+            "ANALYZE" | "CREATE" => Tuning::of(sql).map(Self::Tuning),
             "COPY" => parse_copy(sql, lexer)?,
             "SELECT" => signal(sql, lexer),
             _ => None,

@@ -19,6 +19,7 @@ impl TableMetadata {
             name.clone_into(column);
         }
         changed.replace_statistics_column(&old, Some(name));
+        changed.replace_key_column(&old, Some(name))?;
         changed.with_fields(fields)
     }
 
@@ -35,6 +36,7 @@ impl TableMetadata {
             return Err(Error::invalid(what, "add another column first, or drop the table"));
         }
         changed.replace_statistics_column(&name, None);
+        changed.replace_key_column(&name, None)?;
         changed.with_fields(fields)
     }
 

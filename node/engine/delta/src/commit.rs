@@ -9,7 +9,7 @@ pub(crate) use shoal_arrow::wall_clock::now_ms;
 use shoal_types::{Error, Result};
 
 use crate::log::{LogListing, VersionEntry};
-use crate::{DeltaLog, NewFile, PartitionTest, Transaction};
+use crate::{CommitCheck, DeltaLog, NewFile, PartitionTest, Transaction};
 
 /// What has become of the table that a transaction read.
 enum TableFate {
@@ -81,6 +81,18 @@ impl DeltaLog {
         added: &[NewFile],
         metrics: &[(&str, u64)],
     ) -> Result<u64> {
+        self.commit_checked((transaction, was_read), added, metrics, None).await
+    }
+
+    /// Like [`DeltaLog::commit_reading`], with a check before each attempt to write the entry.
+    pub async fn commit_checked(
+        &self,
+        (transaction, was_read): (&Transaction, &PartitionTest<'_>),
+        added: &[NewFile],
+        metrics: &[(&str, u64)],
+        check: Option<&CommitCheck<'_>>,
+    ) -> Result<u64> {
+        transaction.require_verdict(added)?;
         if transaction.read.is_none() && transaction.metadata.is_none() {
             return Err(Error::bug("a table is created without columns"));
         }
@@ -122,6 +134,9 @@ impl DeltaLog {
                     (None, None) => return Err(failed(self.cleaned_up("it was created"))),
                     (None, Some(_)) => return Err(failed(self.cleaned_up("it was changed"))),
                 }
+            }
+            if let Some(check) = check {
+                check().await.map_err(failed)?;
             }
             let entry = transaction.entry(added, metrics, now_ms().max(latest_ms.saturating_add(1)))?;
             if self.store.create(&self.entry_name(version), entry).await.map_err(Error::after_write)? {

@@ -11,6 +11,7 @@ use parquet::arrow::PARQUET_FIELD_ID_META_KEY;
 use serde_json::Value;
 use shoal_types::Result;
 
+use crate::keys::{IDENTITY_COLUMNS, KEYS};
 use crate::metadata::uuid_of;
 use crate::schema::{DeltaField, DeltaType, MAPPED_ID, NestedType, PHYSICAL_NAME};
 use crate::settings::MAPPING_MODE;
@@ -61,7 +62,8 @@ impl TableMetadata {
     /// The properties without those that Shoal derives from columns and constraints.
     pub fn declared_properties(&self) -> impl Iterator<Item = (&String, &String)> {
         let is_last_id = |key: &str| [LAST_MAPPED_ID, LAST_OWN_ID].iter().any(|last| last.eq_ignore_ascii_case(key));
-        self.properties.iter().filter(move |(key, _)| !is_last_id(key) && crate::rules::check_name(key).is_none())
+        let is_rule = |key: &str| crate::rules::check_name(key).is_some() || [KEYS, IDENTITY_COLUMNS].contains(&key);
+        self.properties.iter().filter(move |(key, _)| !is_last_id(key) && !is_rule(key))
     }
 
     pub(crate) fn maps_columns(&self) -> bool {

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use shoal_types::Result;
 
 use crate::TableMetadata;
+use crate::statistics::COLUMNS_MAX;
 
 pub(crate) const INDEXED_COLUMNS: &str = "delta.dataSkippingNumIndexedCols";
 /// Spark refuses to write if it names a column that is gone.
@@ -21,10 +22,16 @@ pub struct FileTuning {
 
 impl TableMetadata {
     pub fn file_tuning(&self) -> Result<FileTuning> {
-        Ok(FileTuning {
-            bytes_target: self.file_bytes_target(),
-            indexed_columns: self.indexed_columns(&*self.schema()?),
-        })
+        let (schema, keys) = (self.schema()?, self.key_columns()?);
+        let mut indexed_columns = self.indexed_columns(&schema);
+        // The check of a key skips files by their statistics.
+        let stored = schema.fields().iter().filter(|field| !self.partition_columns.contains(field.name()));
+        for (at, _) in stored.enumerate().filter(|(_, field)| keys.contains(field.name())) {
+            if indexed_columns.as_ref().map_or(at >= COLUMNS_MAX, |indexed| !indexed.contains(&at)) {
+                indexed_columns.get_or_insert_with(|| (0..COLUMNS_MAX).collect()).push(at);
+            }
+        }
+        Ok(FileTuning { bytes_target: self.file_bytes_target(), indexed_columns })
     }
 
     pub(crate) fn file_bytes_target(&self) -> Option<u64> {

@@ -7,6 +7,7 @@
 //!
 //! `docs/design/transactions.md` has the protocol.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,7 +23,7 @@ use crate::log::{LogAnchor, VersionEntry};
 use crate::protocol::Protocol;
 use crate::relative_path::follow;
 use crate::transaction::json_lines;
-use crate::{DeltaLog, JointVersion};
+use crate::{DeltaLog, JointVersion, Snapshot, SnapshotCache};
 
 /// Keys of a `commitInfo`.
 const INTENT: &str = "shoalIntent";
@@ -140,6 +141,29 @@ impl DeltaLog {
             self.settle(entry).await?;
         }
         Ok(entry)
+    }
+
+    /// Like [`DeltaLog::latest`], after a commit to several tables that is decided has ended. It does not wait for an
+    /// undecided one, so the caller may hold other tables.
+    pub async fn latest_decided(&self, cache: &SnapshotCache) -> Result<Option<Arc<Snapshot>>> {
+        let latest = self.latest(cache).await?;
+        let Some(held) = latest.as_ref().filter(|it| it.open_entries > 0) else { return Ok(latest) };
+        let Some(intent) = self.find_entry(held.settled_version() + 1).await? else { return Ok(latest) };
+        let is_decided = match intent.actions.info.intent().and_then(|it| it.first) {
+            None => held.open_entries == 2,
+            Some(first) => {
+                let log = Self::new(self.store.clone(), &follow(self.folder(), &first.path));
+                match log.find_entry(first.version + 1).await {
+                    Err(Error::Forbidden { .. }) => true,
+                    next => next?.is_some_and(|next| next.actions.info.open_entries() == 2),
+                }
+            }
+        };
+        if !is_decided {
+            return Ok(latest);
+        }
+        self.settle(&intent).await?;
+        self.latest(cache).await
     }
 
     /// Waits for the end of an intent, and ends it if its own commit does not. Other entries cost nothing.

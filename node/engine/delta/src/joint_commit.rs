@@ -10,13 +10,13 @@ use crate::intent::{Decision, Intent, IntentEntries, IntentPlace, JOINT_VERSIONS
 use crate::log::{LogAnchor, VersionEntry};
 use crate::relative_path::path_between;
 use crate::transaction::{ReadVersion, json_lines};
-use crate::{DeltaLog, PartitionTest, PreparedCommit};
+use crate::{CommitCheck, DeltaLog, PartitionTest, PreparedCommit};
 
 /// What a joint commit does to one table.
-pub struct JointPart {
+pub struct JointPart<'a> {
     pub log: DeltaLog,
     pub commit: PreparedCommit,
-    pub was_read: Box<PartitionTest<'static>>,
+    pub was_read: Box<PartitionTest<'a>>,
 }
 
 /// The version that one commit has given one of its tables.
@@ -40,15 +40,18 @@ impl JointVersion {
 }
 
 /// Commits all parts or none. `attempt` is new for each call, and `created` names the tables that come with them.
+/// `check` runs while all tables are held.
 ///
 /// # Errors
 /// [`Error::Conflict`] if another commit rules this one out, or has rolled it back since it took too long. After an
 /// [unknown outcome](Error::unknown_outcome) it may be made.
 pub async fn commit_jointly(
     (id, attempt): (&str, &str),
-    mut parts: Vec<JointPart>,
+    mut parts: Vec<JointPart<'_>>,
     created: Vec<JointVersion>,
+    check: Option<&CommitCheck<'_>>,
 ) -> Result<()> {
+    parts.iter().try_for_each(|part| part.commit.transaction.require_verdict(&[]))?;
     // In one order, no two commits wait for each other.
     parts.sort_by(|one, other| one.log.folder().cmp(other.log.folder()));
     let mut intents: Vec<VersionEntry> = Vec::new();
@@ -57,9 +60,14 @@ pub async fn commit_jointly(
         let first = intents.first().map(|first| IntentPlace { path, version: first.version });
         match part.put_intent((id, attempt), first).await {
             Ok(Some(intent)) => intents.push(intent),
-            Ok(None) => return Ok(()),
+            Ok(None) => return roll_back(&parts, &intents).await,
             Err(error) => return roll_back(&parts, &intents).await.and(Err(error)),
         }
+    }
+    if let Some(check) = check
+        && let Err(error) = check().await
+    {
+        return roll_back(&parts, &intents).await.and(Err(error));
     }
     let (Some(first), Some(first_intent)) = (parts.first(), intents.first()) else { return Ok(()) };
     let mut decision = Decision { timestamp_ms: now_ms() + 1, others: Vec::new(), versions: created };
@@ -92,7 +100,7 @@ pub async fn commit_jointly(
 }
 
 /// A failure here does not matter: the next reader rolls back an intent that is left.
-async fn roll_back(parts: &[JointPart], intents: &[VersionEntry]) -> Result<()> {
+async fn roll_back(parts: &[JointPart<'_>], intents: &[VersionEntry]) -> Result<()> {
     for (part, intent) in parts.iter().zip(intents) {
         if let Err(error) = part.log.end_intent(intent).await {
             tracing::debug!(%error, table = part.log.folder(), "an intent stays until the next use of its table");
@@ -101,7 +109,7 @@ async fn roll_back(parts: &[JointPart], intents: &[VersionEntry]) -> Result<()> 
     Ok(())
 }
 
-impl JointPart {
+impl JointPart<'_> {
     /// Puts the intent behind all commits so far. Returns `None` if another attempt has made the whole commit.
     async fn put_intent(
         &self,

@@ -13,6 +13,7 @@
 //! | `data_file` | finds a snapshot's files and their deleted rows |
 //! | `metadata`, `schema`, `settings`, `protocol` | describe columns, properties, and the features that a table needs |
 //! | `rules`, `field_ids` | keep defaults, lengths and constraints; number the fields |
+//! | `keys`, `key_checks`, `key_files` | keep keys and identity columns; support their checks; keep links and sequences |
 //! | `column_changes` | renames, drops and retypes columns |
 //! | `statistics`, `partition`, `change_data` | describe a new file |
 //! | `transaction`, `commit` | detect conflicts and commit exactly once |
@@ -55,6 +56,9 @@ mod history;
 mod intent;
 mod joint_commit;
 mod kernel;
+mod key_checks;
+mod key_files;
+mod keys;
 mod log;
 mod log_cleanup;
 mod log_survey;
@@ -96,6 +100,8 @@ pub use file_tuning::FileTuning;
 pub use folder_walk::walk_folder;
 pub use history::{AsOf, HistoryEntry};
 pub use joint_commit::{JointPart, JointVersion, commit_jointly};
+pub use key_checks::{CommitCheck, KeyVerdict};
+pub use keys::{IdentityColumn, KeyKind, KeyReference, TableKey};
 pub use log::DeltaLog;
 pub use metadata::TableMetadata;
 pub use partition::{partition_folder, partition_value, plain_partition_value};

@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::partition::format_time;
 
 /// How many columns get statistics, as in other engines.
-const COLUMNS_MAX: usize = 32;
+pub(crate) const COLUMNS_MAX: usize = 32;
 
 /// The longest text that is kept as a bound.
 const TEXT_BYTES_MAX: usize = 128;

@@ -9,6 +9,7 @@ use shoal_types::Result;
 
 use crate::actions::Actions;
 use crate::intent::JOINT_VERSIONS;
+use crate::key_checks::{KEYS_ARE_VALID, KeyVerdict};
 use crate::log::LogAnchor;
 use crate::protocol::{DROPPED, Protocol};
 use crate::undecided::AWAITS_DECISION;
@@ -36,6 +37,9 @@ pub struct Transaction {
     pub progress: Option<StreamProgress>,
     /// Set if its entry waits for the commit of several statements.
     pub pending: Option<PendingPlace>,
+    /// Set by the check of its table's keys, without which it cannot commit.
+    #[serde(skip)]
+    pub key_verdict: Option<KeyVerdict>,
     /// The protocol under which `restored` were written.
     #[serde(skip)]
     pub(crate) inherited_protocol: Option<Protocol>,
@@ -85,6 +89,7 @@ pub(crate) struct ReadVersion {
     pub table_id: String,
     pub protocol: Protocol,
     pub has_in_commit_timestamps: bool,
+    pub has_keys: bool,
 }
 
 impl Transaction {
@@ -101,6 +106,7 @@ impl Transaction {
             table_id: snapshot.metadata.id.clone(),
             protocol: snapshot.protocol.clone(),
             has_in_commit_timestamps: snapshot.protocol.has_in_commit_timestamps(&snapshot.metadata),
+            has_keys: snapshot.metadata.has_keys(),
         });
         let (parameters, removed) = Default::default();
         Self {
@@ -114,6 +120,7 @@ impl Transaction {
             keeps_values: false,
             progress: None,
             pending: None,
+            key_verdict: None,
             inherited_protocol: None,
             further_actions: Vec::new(),
             created: Vec::new(),
@@ -188,7 +195,7 @@ impl Transaction {
 
     /// Writes the log entry, as JSON lines.
     pub(crate) fn entry(&self, added: &[NewFile], metrics: &[(&str, u64)], timestamp_ms: i64) -> Result<Bytes> {
-        let data_change = self.isolation != Isolation::Rearranges && !self.keeps_values;
+        let data_change = self.changes_data();
         let mut lines = vec![self.commit_info(metrics, timestamp_ms)];
         lines.extend(self.drops_table.then(|| json!({ "protocol": Protocol::tombstone(DROPPED).to_action() })));
         if let Some(metadata) = &self.metadata {
@@ -223,22 +230,37 @@ impl Transaction {
             }
             json!({ "remove": remove })
         });
-        let adds = added.iter().map(|file| {
-            if file.is_change_data() {
-                return file.to_cdc_action();
-            }
-            json!({ "add": {
-                "path": file.uri(),
-                "partitionValues": file.partition_values,
-                "size": file.bytes,
-                "modificationTime": timestamp_ms,
-                "dataChange": data_change,
-                "stats": file.statistics,
-            }})
-        });
+        let adds = added.iter().map(|file| self.add_action(file, timestamp_ms));
         Ok(json_lines(
             lines.into_iter().chain(removes).chain(self.restored.iter().map(DataFile::to_add_action)).chain(adds),
         ))
+    }
+
+    /// Makes new files part of the transaction itself, for a joint commit.
+    #[must_use]
+    pub fn adding(mut self, added: &[NewFile]) -> Self {
+        let timestamp_ms = crate::commit::now_ms().max(self.read.as_ref().map_or(0, |read| read.latest_ms + 1));
+        let actions: Vec<_> = added.iter().map(|file| self.add_action(file, timestamp_ms)).collect();
+        self.further_actions.extend(actions);
+        self
+    }
+
+    fn changes_data(&self) -> bool {
+        self.isolation != Isolation::Rearranges && !self.keeps_values
+    }
+
+    fn add_action(&self, file: &NewFile, timestamp_ms: i64) -> Value {
+        if file.is_change_data() {
+            return file.to_cdc_action();
+        }
+        json!({ "add": {
+            "path": file.uri(),
+            "partitionValues": file.partition_values,
+            "size": file.bytes,
+            "modificationTime": timestamp_ms,
+            "dataChange": self.changes_data(),
+            "stats": file.statistics,
+        }})
     }
 
     pub(crate) fn commit_info(&self, metrics: &[(&str, u64)], timestamp_ms: i64) -> Value {
@@ -253,6 +275,9 @@ impl Transaction {
         });
         if let Some(text) = info["operationParameters"].as_object_mut().and_then(|it| it.remove(Self::USER_METADATA)) {
             info[Self::USER_METADATA] = text;
+        }
+        if self.key_verdict == Some(KeyVerdict::Valid) {
+            info[KEYS_ARE_VALID] = json!(true);
         }
         if self.awaits_decision {
             info[AWAITS_DECISION] = json!(true);

@@ -121,6 +121,8 @@ pub use table_name::{
     CATALOG, INFORMATION_SCHEMA, TableName, is_reserved_name, plain_path, quoted_name, quoted_text, table_folder,
 };
 pub use table_refs::{TableRef, changed_appends, table_refs};
+pub use table_statement::keys::{DeclaredIdentity, DeclaredKey, DeclaredKeyKind};
+pub use table_statement::on_conflict::{ConflictKeys, ConflictTarget, OnConflict};
 pub use table_statement::{
     AlterSource, AlterTable, AssignedColumn, CloneTable, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView,
     DeclaredCheck, DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns,

@@ -10,10 +10,12 @@ mod columns;
 mod copy_from;
 mod declared_rules;
 mod definitions;
+pub(crate) mod keys;
 mod live;
 mod maintenance;
 mod may_write;
 mod new_values;
+pub(crate) mod on_conflict;
 mod optimize;
 mod parser;
 mod partition_clause;
@@ -88,6 +90,11 @@ pub enum TableAction {
         retain_ms: Option<u64>,
     },
     DropNames(DropNames),
+    /// DROP INDEX. The statement's name is that of a unique key, within its table's schema.
+    DropIndex {
+        if_exists: bool,
+        cascades: bool,
+    },
     Undrop {
         /// Chooses among the dropped tables of one name.
         id: Option<String>,
@@ -196,6 +203,7 @@ pub struct Insert {
     pub copied_format: Option<String>,
     /// Whether it is a COPY that leaves out the rows that do not fit.
     pub ignores_errors: bool,
+    pub on_conflict: Option<on_conflict::OnConflict>,
     query: Box<Query>,
 }
 

@@ -6,6 +6,7 @@
 
 mod answers;
 mod details;
+mod keys;
 mod listing;
 mod provider;
 mod rows;
@@ -50,6 +51,7 @@ struct Relation {
     may_write: bool,
     /// Empty unless the query needs them.
     details: Details,
+    keys: Vec<keys::Key>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,7 +101,15 @@ impl CatalogFacts {
                 let columns = system.columns.iter().map(|it| Column::new(it.name, it.column_type)).collect();
                 let ((schema, name), details) = (system.schema_and_name(), Details { columns, ..Details::default() });
                 let (oid, kind) = (system.oid, RelationKind::View);
-                Relation { oid, schema: schema.into(), name: name.into(), kind, may_write: false, details }
+                Relation {
+                    oid,
+                    schema: schema.into(),
+                    name: name.into(),
+                    kind,
+                    may_write: false,
+                    details,
+                    keys: Vec::new(),
+                }
             };
             SystemRelation::all().iter().map(relation).collect()
         });
@@ -154,7 +164,9 @@ impl Catalog<'_> {
                 described.push(async move {
                     let (details, kind) = (Box::pin(self.details(&folder, &found, detail)).await?, found.kind());
                     let may_write = kind == RelationKind::Table && self.may_write(schema);
-                    Ok(Relation { oid, schema: schema.clone(), name, kind, may_write, details })
+                    let has_keys = needs.lists_keys && kind == RelationKind::Table;
+                    let keys = if has_keys { Box::pin(self.keys_of(&folder)).await? } else { Vec::new() };
+                    Ok(Relation { oid, schema: schema.clone(), name, kind, may_write, details, keys })
                 });
             }
         }

@@ -37,6 +37,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
     }
     let has_no_rules = |it: &&shoal_sql::DeclaredColumns| {
         it.checks.is_empty()
+            && it.keys.is_empty()
+            && it.identities.is_empty()
             && !it.is_nullable.contains(&false)
             && it.rules.iter().all(|rules| *rules == Default::default())
     };

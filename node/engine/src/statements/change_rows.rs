@@ -79,7 +79,25 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     request.schema_of(&checked).await.map_err(without_own_columns)?;
     request.read_as_stored(&mut checked, &[]).await?;
     let definition = evolved.as_ref().map(|table| table.snapshot.metadata.clone());
+    let definition = change_of_identity(request, &snapshot.metadata, change)?.or(definition);
     Box::pin(plan_checked(request, &ChangeShape::of(change), (table, definition, Isolation::ReadsTable), checked)).await
+}
+
+/// Refuses to update a column that is always numbered. Returns the definition after a `RESTART IDENTITY`.
+fn change_of_identity(
+    request: &StatementRequest<'_>,
+    table: &TableMetadata,
+    change: &RowChange,
+) -> Result<Option<TableMetadata>> {
+    let identities = table.identity_columns()?;
+    if let Some(updated) =
+        identities.iter().find(|it| it.is_always && !change.inserts() && change.assigns_column(&it.column))
+    {
+        return Err(crate::writer::always_generated(&updated.column));
+    }
+    let mut restarted = (change.restarts_identity && !identities.is_empty()).then(|| table.clone());
+    restarted.iter_mut().try_for_each(|table| table.restart_identity_columns(&request.id))?;
+    Ok(restarted)
 }
 
 /// Plans a change in any language. `checked` is its query of changed rows, over no files. `definition` is set if the
@@ -129,7 +147,13 @@ pub(super) async fn plan_checked(
         files.rewritten.append(&mut files.emptied);
     }
     transaction.removed = [&files.rewritten[..], &files.emptied].concat();
-    if transaction.removed.is_empty() && !change.inserts && change.removes_rows && transaction.progress.is_none() {
+    let restarts_identity = change.operation == "TRUNCATE" && transaction.metadata.is_some();
+    if transaction.removed.is_empty()
+        && !change.inserts
+        && change.removes_rows
+        && transaction.progress.is_none()
+        && !restarts_identity
+    {
         // What the transaction goes on to insert depends on having found no row.
         if change.operation == "TRUNCATE" && transaction.pending.is_some() {
             table.log.commit(&transaction, &[], &[]).await?;

@@ -25,6 +25,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, clone: &CloneTable) -> 
     catalog.table(&clone.source).await?;
     let source = catalog.table_in(&clone.source.folder, clone.version).await?.ok_or_else(|| no_table(&clone.source))?;
     let mut copied = Snapshot::clone(&source.snapshot);
+    copied.metadata.detach_keys(&request.id)?;
     if !clone.has_rows {
         copied.files.clear();
     } else if let Some((_, path)) = source.log.lost_files(&copied).await?.first() {
@@ -42,6 +43,6 @@ pub(super) async fn plan(request: &StatementRequest<'_>, clone: &CloneTable) -> 
     log.prepare_clone(&mut transaction, replaced.as_deref(), (&source.log, &copied)).await?;
     let (inserted, deleted) = (rows_in(&transaction.restored), rows_in(&transaction.removed));
     let metrics = [("numInsertedRows", inserted.unsigned_abs()), ("numDeletedRows", deleted.unsigned_abs())];
-    let version = log.commit(&transaction, &[], &metrics).await?;
+    let version = request.commit(&log, &transaction, &metrics).await?;
     request.answer(&change_summary(&request.name.shown, Some(version), RowCounts { inserted, updated: 0, deleted })?)
 }

@@ -53,6 +53,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
     let mut metadata = metadata(request, create, &schema)?;
     if let Some(columns) = &create.columns {
         super::rules::declare_all(&mut metadata, request.name, columns).await?;
+        Box::pin(super::declared_keys::declare(request, &mut metadata, columns)).await?;
     }
     if replaced.is_none() {
         request.catalog.new_home(&request.name.folder, StoredKind::Table).await?;
@@ -68,7 +69,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
     let deleted = rows_in(&transaction.removed);
     let Some((query, given)) = query.zip(given) else {
         let metrics = replaced.is_some().then_some(("numDeletedRows", deleted.unsigned_abs()));
-        let version = request.catalog.log(&request.name.folder)?.commit(&transaction, &[], metrics.as_slice()).await?;
+        let version =
+            request.commit(&request.catalog.log(&request.name.folder)?, &transaction, metrics.as_slice()).await?;
         let counts = RowCounts { deleted, ..RowCounts::default() };
         return request.answer(&change_summary(&request.name.shown, Some(version), counts)?);
     };

@@ -6,6 +6,7 @@ use shoal_delta::DropEnd;
 use shoal_sql::{DropKind, TableName};
 use shoal_types::{Error, ErrorCode, JobPlan, LiveKind, Result};
 
+use super::referenced_keys::{delete_key_files, release_tables};
 use super::request::{StatementRequest, rows_in};
 use super::undrop::delete_expired;
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE};
@@ -13,6 +14,19 @@ use crate::writer::{RowCounts, change_summary};
 
 /// `retain_ms` is how long a table can be undropped, if not as long as it says itself.
 pub(super) async fn plan(
+    request: &StatementRequest<'_>,
+    kind: DropKind,
+    if_exists: bool,
+    retain_ms: Option<u64>,
+) -> Result<JobPlan> {
+    if kind == DropKind::Table {
+        Box::pin(release_tables(request, std::slice::from_ref(&request.name.folder), false)).await?;
+    }
+    plan_released(request, kind, if_exists, retain_ms).await
+}
+
+/// Like [`plan`], after [`release_tables`].
+pub(super) async fn plan_released(
     request: &StatementRequest<'_>,
     kind: DropKind,
     if_exists: bool,
@@ -82,10 +96,12 @@ pub(super) fn own_retention_ms(table: &CatalogTable, name: &TableName) -> Result
 pub(super) async fn drop_table(catalog: &Catalog<'_>, table: &CatalogTable, id: &str, retain_ms: u64) -> Result<()> {
     let CatalogTable { log, snapshot } = table;
     if retain_ms == 0 {
-        return log.drop_table(snapshot, id).await;
+        log.drop_table(snapshot, id).await?;
+    } else {
+        log.drop_to_trash(snapshot, id, retain_ms).await?;
+        remind_of_purge(catalog, log.folder(), retain_ms).await;
     }
-    log.drop_to_trash(snapshot, id, retain_ms).await?;
-    remind_of_purge(catalog, log.folder(), retain_ms).await;
+    delete_key_files(catalog, log.folder(), &snapshot.metadata).await;
     Ok(())
 }
 

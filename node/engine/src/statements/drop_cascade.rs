@@ -45,12 +45,13 @@ pub(super) async fn plan(request: &StatementRequest<'_>, statement: &DropNames) 
         let what = format!("the {} {name} cannot be dropped inside a transaction", entry.kind());
         return Err(Error::invalid(what, "run the statement after COMMIT"));
     }
+    Box::pin(super::referenced_keys::release_tables(request, &named, dependents == Dependents::Cascade)).await?;
     // Readers go before what they read, so a statement that is repeated finds all that are left.
     for (name, entry) in implied.iter().rev() {
         let request = &part(request, name);
         match entry {
             CatalogEntry::Live(live) => Box::pin(drop::live(request, live.definition.kind, true, true)).await?,
-            _ => Box::pin(drop::plan(request, kind_of(entry), true, None)).await?,
+            _ => Box::pin(drop::plan_released(request, kind_of(entry), true, None)).await?,
         };
         catalog.forget(&name.folder);
     }
@@ -58,9 +59,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, statement: &DropNames) 
         catalog.store()?.remove(file).await?;
     }
     for name in &statement.others {
-        Box::pin(drop::plan(&part(request, name), kind, true, retain_ms)).await?;
+        Box::pin(drop::plan_released(&part(request, name), kind, true, retain_ms)).await?;
     }
-    Box::pin(drop::plan(request, kind, true, retain_ms)).await
+    Box::pin(drop::plan_released(request, kind, true, retain_ms)).await
 }
 
 /// Each table gets an id of its own, which names it in the trash.

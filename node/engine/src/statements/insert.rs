@@ -12,7 +12,7 @@ use shoal_types::{Error, ErrorCode, Format, JobPlan, LiveDefinition, LiveKind, R
 
 use super::request::{ColumnMapping, StatementRequest, find_column, names, rows_in};
 use super::rules::target_definition;
-use super::{partition_overwrite, schema_evolution};
+use super::{partition_overwrite, schema_evolution, upsert};
 use crate::catalog::CatalogEntry;
 use crate::live::{RowsWriter, columns_of, intake};
 use crate::planner::{PreparedQuery, Sink};
@@ -23,6 +23,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
         && live.definition.kind == LiveKind::Source
         && !(insert.overwrites || insert.adds_columns)
         && insert.partitions.is_empty()
+        && insert.on_conflict.is_none()
     {
         return Box::pin(append(request, insert, &live.definition)).await;
     }
@@ -41,6 +42,11 @@ pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Res
     let metadata = evolved.as_ref().unwrap_or(&snapshot.metadata);
     let schema = metadata.schema()?;
     let columns = map_columns(request, insert, &given, &schema, &definition)?;
+    let keys = upsert::conflict_keys(request, metadata, insert)?;
+    if !keys.is_empty() {
+        let columns = (columns, given.fields().len());
+        return Box::pin(upsert::plan(request, (&table, definition), (insert, keys), columns)).await;
+    }
     copied_files::fit_reader(request, insert, (&mut query, &given), (&schema, &columns))?;
     let mut query = request.assigned_rows(query, &given, &columns, &schema).await?;
     let isolation = if insert.overwrites { Isolation::ReadsTable } else { Isolation::BlindAppend };

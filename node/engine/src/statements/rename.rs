@@ -5,6 +5,7 @@ use shoal_sql::{Rename, TableName, with_view_name};
 use shoal_types::{Error, ErrorCode, JobPlan, Result, is_remote_url};
 
 use super::create_table::claim_folder;
+use super::referenced_keys::{delete_key_files, link_name};
 use super::repeated::{is_written, own_commit};
 use super::request::StatementRequest;
 use crate::catalog::{Catalog, CatalogEntry, ViewDefinition};
@@ -34,6 +35,9 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
         }
         None => claim_folder(target).await?,
     }
+    if let CatalogEntry::Table(table) = &entry {
+        Box::pin(link_name(catalog, (&from.folder, &table.snapshot.metadata), &to.folder)).await?;
+    }
     let is_private = catalog.is_private(&from.folder) || catalog.is_private(&to.folder);
     match entry {
         CatalogEntry::Live(_) => {
@@ -47,6 +51,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
         CatalogEntry::Table(table) => {
             check_unused(catalog, from).await?;
             let version = table.log.rename(&table.snapshot, &catalog.log(&to.folder)?, &request.id, None).await?;
+            delete_key_files(catalog, &from.folder, &table.snapshot.metadata).await;
             return target.summary(Some(version));
         }
         CatalogEntry::View(view, file) if is_private => {

@@ -4,15 +4,17 @@ use arrow::array::{ArrayRef, RecordBatch};
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
-use shoal_delta::{ColumnRules, DataFile, Isolation, Snapshot, StreamProgress, TableMetadata, Transaction};
+use shoal_delta::{ColumnRules, DataFile, DeltaLog, Isolation, Snapshot, StreamProgress, TableMetadata, Transaction};
 use shoal_sql::{QueryPart, TableName, TargetDefinition};
 use shoal_types::{Error, ErrorCode, JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
 use crate::front_end::QueryDerivation;
+use crate::keys::{KeyGuard, RelatedNames};
 use crate::planner::{PreparedQuery, Sink, TargetFiles};
 use crate::writer::{
-    FileFormat, FileLayout, FileNames, ReadPartitions, RowCounts, RowRules, WriteDestination, WritePlan, change_summary,
+    FileFormat, FileLayout, FileNames, NumberedColumn, ReadPartitions, RowCounts, RowRules, WriteDestination,
+    WritePlan, change_summary,
 };
 
 /// A statement about one table, while it is planned.
@@ -59,6 +61,18 @@ impl<'a> StatementRequest<'a> {
         transaction
     }
 
+    /// Commits a transaction that writes no rows, and returns its version.
+    pub(super) async fn commit(
+        &self,
+        log: &DeltaLog,
+        transaction: &Transaction,
+        metrics: &[(&str, u64)],
+    ) -> Result<u64> {
+        let (mut guard, table) = (KeyGuard::of_planner(self.catalog)?, (self.name.folder.as_str(), log));
+        guard.admit(self.catalog, table, transaction).await?;
+        guard.commit(table, (transaction, &|_| true), &[], metrics).await
+    }
+
     /// Prepares one of the statement's queries.
     pub(super) async fn prepare(&self, part: QueryPart, target: Option<TargetFiles<'_>>) -> Result<PreparedQuery> {
         Ok(Box::pin(self.catalog.prepare_sql(self.source, QueryDerivation::of(part), target)).await?.0)
@@ -90,6 +104,7 @@ impl<'a> StatementRequest<'a> {
                 transaction.parameters.extend(text.map(|text| (Transaction::USER_METADATA.into(), text)));
             }
             Box::pin(self.add_reads(query, write)).await?;
+            Box::pin(self.prepare_keys(write)).await?;
             if let WriteDestination::Table { transaction, .. } = &write.destination
                 && let Some(place) = &transaction.pending
             {
@@ -98,6 +113,26 @@ impl<'a> StatementRequest<'a> {
         }
         let Catalog { planner, planning, .. } = self.catalog;
         Ok(Box::pin(planner.plan_job(query, self.task_memory_bytes, planning, sink)).await?.job)
+    }
+
+    /// Gives a write what its tasks need for the table's keys and identity columns.
+    async fn prepare_keys(&self, write: &mut WritePlan) -> Result<()> {
+        let WriteDestination::Table { transaction, .. } = &write.destination else { return Ok(()) };
+        if !transaction.involves_keys() && write.numbered.is_empty() {
+            return Ok(());
+        }
+        let mut read = None;
+        if transaction.read_version().is_some() {
+            let table = self.catalog.table(self.name).await?.snapshot;
+            write.numbered.iter_mut().try_for_each(|column| column.start_behind(&table))?;
+            read = Some(table);
+        }
+        let mut related = RelatedNames::default();
+        if let Some(metadata) = transaction.metadata.as_ref().or(read.as_ref().map(|it| &it.metadata)) {
+            related.add(self.catalog, &self.name.folder, metadata).await?;
+        }
+        write.keys = (self.name.folder.clone(), related);
+        Ok(())
     }
 
     /// Returns the job that answers with these rows.
@@ -125,6 +160,7 @@ impl<'a> StatementRequest<'a> {
         let mut write = WritePlan { rules, ..self.table_rewrite(metadata, columns, transaction, deleted)? };
         write.files.records_changes = is_pending_append && metadata.has_change_data_feed();
         write.files.returns_changes = self.returns_changes();
+        write.numbered = NumberedColumn::all_of(metadata)?;
         Ok(write)
     }
 

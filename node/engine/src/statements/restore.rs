@@ -28,7 +28,7 @@ pub(super) async fn restore(request: &StatementRequest<'_>, version: TableVersio
         ("numInsertedRows", inserted.unsigned_abs()),
         ("numDeletedRows", deleted.unsigned_abs()),
     ];
-    let version = log.commit(&transaction, &[], &metrics).await?;
+    let version = request.commit(&log, &transaction, &metrics).await?;
     request.answer(&change_summary(&request.name.shown, Some(version), RowCounts { inserted, updated: 0, deleted })?)
 }
 
@@ -41,7 +41,7 @@ pub(super) async fn repair(request: &StatementRequest<'_>, is_dry_run: bool) -> 
         let mut transaction = request.begin("FSCK", Some(&snapshot), Isolation::ReadsTable);
         transaction.removed.clone_from(&lost);
         let metrics = [("numRemovedFiles", lost.len() as u64), ("numDeletedRows", rows_in(&lost).unsigned_abs())];
-        log.commit(&transaction, &[], &metrics).await?;
+        request.commit(&log, &transaction, &metrics).await?;
     }
     let names = StringArray::from_iter_values(lost.iter().map(|file| format!("{}/{}", log.folder(), file.path)));
     let rows: Int64Array = lost.iter().map(|file| file.live_rows.map(u64::cast_signed)).collect();

@@ -10,22 +10,26 @@ use shoal_sql::postgres::DeclaredType;
 use shoal_sql::{quoted_name, quoted_text, shown_check, shown_rule};
 use shoal_types::{JobPlan, Result};
 
+use super::declared_keys::{shown_identity, shown_keys};
 use super::request::{StatementRequest, batch};
 use crate::catalog::CatalogEntry;
 
 pub(super) async fn plan(request: &StatementRequest<'_>) -> Result<JobPlan> {
     let statement = match request.catalog.require(request.name).await? {
-        CatalogEntry::Table(table) => create_table(&request.name.as_sql(), &table.snapshot.metadata)?,
+        CatalogEntry::Table(table) => {
+            let keys = Box::pin(shown_keys(request.catalog, &request.name.folder, &table.snapshot.metadata)).await?;
+            create_table(&request.name.as_sql(), &table.snapshot.metadata, keys)?
+        }
         CatalogEntry::View(view, _) => view.statement.clone(),
         CatalogEntry::Live(live) => live.definition.statement.clone(),
     };
     request.answer(&batch([("statement", Arc::new(StringArray::from(vec![statement])))])?)
 }
 
-fn create_table(name: &str, metadata: &TableMetadata) -> Result<String> {
+fn create_table(name: &str, metadata: &TableMetadata, keys: Vec<String>) -> Result<String> {
     let comment =
         |text: Option<&String>| text.map_or_else(String::new, |text| format!(" COMMENT {}", quoted_text(text)));
-    let schema = metadata.schema()?;
+    let (schema, identities) = (metadata.schema()?, metadata.identity_columns()?);
     let column = |(field, rules): (&FieldRef, ColumnRules)| {
         let sized = rules.length().and(rules.sized_type).map(|sized| sized.to_uppercase());
         let sized = sized.or_else(|| field.metadata().get(DeclaredType::KEY).cloned());
@@ -33,10 +37,12 @@ fn create_table(name: &str, metadata: &TableMetadata) -> Result<String> {
         let not_null = if field.is_nullable() { "" } else { " NOT NULL" };
         let default = rules.default.map(|text| format!(" DEFAULT {}", shown_rule(&text, &schema)));
         let generation = rules.generation.map(|text| format!(" GENERATED ALWAYS AS ({})", shown_rule(&text, &schema)));
-        let value = default.or(generation).unwrap_or_default();
+        let identity = identities.iter().find(|it| it.column == *field.name()).map(shown_identity);
+        let value = default.or(generation).or(identity).unwrap_or_default();
         format!("  {name} {data_type}{not_null}{value}{}", comment(field.metadata().get("comment")))
     };
     let mut lines: Vec<_> = schema.fields().iter().zip(metadata.column_rules()?).map(column).collect();
+    lines.extend(keys);
     for (name, condition) in metadata.checks() {
         lines.push(format!("  CONSTRAINT {} CHECK ({})", quoted_name(&name), shown_check(&condition, &schema)));
     }

@@ -78,6 +78,9 @@ pub(super) async fn plan(
             let dropping = drop::plan(request, *kind, *if_exists, *retain_ms);
             Box::pin(warn_of_broken_views(request, *kind, &[request.name], dropping)).await
         }
+        TableAction::DropIndex { if_exists, cascades } => {
+            Box::pin(alter::drop_index(request, *if_exists, *cascades)).await
+        }
         TableAction::Undrop { id } => Box::pin(undrop::plan(request, id.as_deref())).await,
         TableAction::ShowDropped => Box::pin(undrop::show(request)).await,
         TableAction::Restore(version) => Box::pin(restore::restore(request, *version)).await,

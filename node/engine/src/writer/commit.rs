@@ -20,6 +20,7 @@ use super::files::{FileWriter, REST, WriteReport, WrittenFile};
 use super::folder::publish_in_folder;
 use super::returned_rows::{ReturnedRows, with_returned_rows};
 use super::{FileLayout, FileNames, WriteDestination, WritePlan, in_place};
+use crate::keys::KeyGuard;
 
 /// The files that get their names, or lose them, at the same time.
 pub(super) const FILES_AT_ONCE: usize = 16;
@@ -98,7 +99,9 @@ pub(super) async fn commit(
                 place.read_partitions = serde_json::to_string(read).ok();
             }
             let transaction = &transaction;
-            let table = TableCommit { log: DeltaLog::new(Arc::clone(&store), folder), store, transaction, counts };
+            let guard = KeyGuard::of_task(Arc::clone(&store), Arc::clone(&runner.io), write.keys.1.clone());
+            let log = DeltaLog::new(Arc::clone(&store), folder);
+            let table = TableCommit { name: &write.keys.0, log, store, guard, transaction, counts };
             let version = table.commit(runner, &was_read, files).await.map_err(external)?;
             let summary = change_summary(name, Some(version), counts).map_err(external)?;
             returned.map_or(Ok(summary.clone()), |returned| returned.add_to(&summary))
@@ -212,6 +215,8 @@ pub(super) async fn publish(
 }
 
 struct TableCommit<'a> {
+    name: &'a str,
+    guard: KeyGuard<'a>,
     log: DeltaLog,
     store: Arc<dyn TableStore>,
     transaction: &'a Transaction,
@@ -246,9 +251,9 @@ impl TableCommit<'_> {
             ("numUpdatedRows", updated.unsigned_abs()),
             ("numDeletedRows", deleted.unsigned_abs()),
         ];
-        let committed = self.log.commit_reading(self.transaction, was_read, &added, &metrics).await;
+        let committed = self.guard.commit((self.name, &self.log), (self.transaction, was_read), &added, &metrics).await;
         // After any other failure the entry may exist, and with it the need for these files.
-        if committed.as_ref().is_err_and(|error| matches!(error, Error::Conflict { .. }) && !error.is_in_doubt()) {
+        if committed.as_ref().is_err_and(|error| self.guard.is_final(error)) {
             let removals: Vec<_> = added.iter().map(|file| self.remove(&file.path)).collect();
             if let Err(error) = stream::iter(removals).buffer_unordered(FILES_AT_ONCE).try_collect::<()>().await {
                 tracing::warn!(%error, table = self.log.folder(), "files of a failed write stay until VACUUM");

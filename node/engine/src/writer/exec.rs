@@ -17,6 +17,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::single_input_plan_methods;
+use shoal_delta::DeltaLog;
 use shoal_exec::programs::ProgramRunner;
 use shoal_optimizer::volatile;
 use shoal_types::{Result, wire};
@@ -112,7 +113,8 @@ impl ExecutionPlan for WriteExec {
                 WriteStep::Rules(rules) => {
                     // The query's own calls of random() have the task's seed.
                     let seed = !volatile::seed(runner.output.task) ^ ((partition as u64) << 32);
-                    return rules.clone().run(seed, input).await.map(StreamExt::boxed);
+                    let log = runner.io.table_store().map(|store| DeltaLog::new(store, &rules.files.folder));
+                    return rules.clone().run(seed, log, input).await.map(StreamExt::boxed);
                 }
                 WriteStep::Keep(keep) => {
                     let report = BinaryArray::from_iter_values([keep.run(&runner, partitions, input).await?]);

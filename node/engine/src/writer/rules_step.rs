@@ -9,15 +9,16 @@ use arrow::compute::{filter, filter_record_batch, interleave_record_batch};
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use datafusion::common::Result as DfResult;
 use datafusion::execution::SendableRecordBatchStream;
-use futures::{Stream, StreamExt, TryStreamExt, stream};
+use futures::{Stream, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_arrow::error::external;
 use shoal_arrow::schema_codec::decode_schema;
+use shoal_delta::DeltaLog;
 use shoal_sql::RowAction::{self, Delete, Insert, Keep, Replaced, Update};
 
-use super::FileLayout;
 use super::files::{actions_of, conform, is_among};
 use super::row_rules::{CompiledRules, RowRules, all_nullable};
+use super::{FileLayout, NumberedColumn};
 
 /// Turns a query's rows into those of the table, each with its action behind it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -25,6 +26,7 @@ pub(crate) struct RulesStep {
     pub files: FileLayout,
     pub rules: RowRules,
     pub judged: JudgedRows,
+    pub numbered: Vec<NumberedColumn>,
 }
 
 /// The rows that the rules apply to.
@@ -49,19 +51,25 @@ impl RulesStep {
     pub(super) async fn run(
         self,
         seed: u64,
+        log: Option<DeltaLog>,
         input: SendableRecordBatchStream,
     ) -> DfResult<impl Stream<Item = DfResult<RecordBatch>>> {
         let (columns, output) = (all_nullable(&*decode_schema(&self.files.schema)?), self.output_schema()?);
         let rules = Box::pin(self.rules.compile(&columns, seed)).await.map_err(external)?;
-        let batches = move |rows: DfResult<RecordBatch>| -> DfResult<_> {
-            let rows = rows?;
-            let actions = actions_of(&rows, self.files.action)?;
-            let parts =
-                [self.old_rows(&rows, &actions, &columns)?, self.judged_rows(&rows, &actions, &columns, &rules)?];
-            let parts = parts.into_iter().flatten().map(|it| Ok(RecordBatch::try_new(Arc::clone(&output), it)?));
-            Ok(stream::iter(parts.collect::<Vec<DfResult<_>>>()))
+        let shared = Arc::new((self, columns, output, rules, log));
+        let batches = move |rows: RecordBatch| {
+            let shared = Arc::clone(&shared);
+            async move {
+                let (step, columns, output, rules, log) = &*shared;
+                let actions = actions_of(&rows, step.files.action)?;
+                let old = step.old_rows(&rows, &actions, columns)?;
+                let judged = step.judged_rows(&rows, &actions, columns, (rules, log.as_ref())).await?;
+                let parts =
+                    [old, judged].into_iter().flatten().map(|it| Ok(RecordBatch::try_new(Arc::clone(output), it)?));
+                DfResult::Ok(stream::iter(parts.collect::<Vec<DfResult<_>>>()))
+            }
         };
-        Ok(input.map(batches).try_flatten())
+        Ok(input.and_then(batches).try_flatten())
     }
 
     /// The updated rows as they were. For a change data feed, the query has their values behind the action.
@@ -80,18 +88,22 @@ impl RulesStep {
         Ok(Some([old.columns(), &[Arc::new(Int64Array::from_value(Replaced as i64, old.num_rows()))]].concat()))
     }
 
-    fn judged_rows(
+    async fn judged_rows(
         &self,
         rows: &RecordBatch,
         actions: &Int64Array,
         columns: &SchemaRef,
-        rules: &CompiledRules,
+        (rules, log): (&CompiledRules, Option<&DeltaLog>),
     ) -> DfResult<Option<Vec<ArrayRef>>> {
         let goes_on = is_among(actions, &[Keep, Insert, Update, Delete]);
         let given = filter_record_batch(rows, &goes_on)?;
         rules.check_given(&given, &self.files.sources, columns)?;
         let mut rows = conform(&given, &self.files.sources, columns)?;
         let actions = filter(actions, &goes_on)?;
+        for column in &self.numbered {
+            let log = log.ok_or_else(|| external(shoal_types::Error::bug("a task has no store for tables")))?;
+            rows = column.fill(log, rows, actions.as_primitive()).await?;
+        }
         let judged: &[RowAction] =
             if self.judged == JudgedRows::New { &[Insert, Update] } else { &[Keep, Insert, Update] };
         let is_judged = is_among(actions.as_primitive(), judged);

@@ -52,7 +52,7 @@ pub use align::align_to_records;
 pub use align_remote::align_remote_to_records;
 pub use archive::{expand_archives, split_archive_path};
 pub(crate) use column_names::{column_names, unique_names};
-pub use delta::{DeltaFile, DeltaTable, FILE_ID_COLUMN, ROW_ID_COLUMN};
+pub use delta::{DeltaFile, DeltaTable, FILE_ID_COLUMN, ROW_ID_COLUMN, logged_bounds};
 pub use group::Split;
 pub(crate) use hive_partitions::PathColumns;
 pub use hive_partitions::partition_pairs;

@@ -111,6 +111,16 @@ async fn every_write_obeys_the_rules_of_its_table() {
 }
 
 #[tokio::test]
+async fn no_write_adds_a_duplicate_key() {
+    run("keys.slt").await;
+}
+
+#[tokio::test]
+async fn no_write_leaves_a_row_without_its_parent() {
+    run("foreign_keys.slt").await;
+}
+
+#[tokio::test]
 async fn tables_with_column_mapping_or_a_feed_are_changed() {
     run("mapped_columns.slt").await;
 }

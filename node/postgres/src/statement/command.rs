@@ -8,7 +8,7 @@ use crate::lexer::Lexer;
 const QUERY_VERBS: [&str; 8] = ["SELECT", "VALUES", "TABLE", "FROM", "SUMMARIZE", "PIVOT", "UNPIVOT", "("];
 
 /// The words between CREATE and the kind of thing.
-const MODIFIERS: [&str; 7] = ["OR REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "EXTERNAL"];
+const MODIFIERS: [&str; 8] = ["OR REPLACE", "UNIQUE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "EXTERNAL"];
 
 /// A statement of the engine that gives no rows.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl Command {
         }
         let verb = verb.text.to_ascii_uppercase();
         let (name, counts): (String, &[&str]) = match verb.as_str() {
-            "INSERT" => ("INSERT 0".into(), &["inserted"]),
+            "INSERT" => ("INSERT 0".into(), &["inserted", "updated"]),
             "UPDATE" | "DELETE" | "MERGE" => (verb, &["inserted", "updated", "deleted"]),
             "COPY" => (verb, &["inserted", "rows"]),
             "TRUNCATE" => ("TRUNCATE TABLE".into(), &[]),

@@ -1,7 +1,6 @@
-//! Recognises `ANALYZE`, a plain `CREATE INDEX`, and keys and owners that are added to a table. None changes any answer.
+//! Recognises `ANALYZE` and a `CREATE INDEX` that is not unique. Neither changes any answer.
 
 use super::Sql;
-use super::adaptation::idle_alteration;
 use crate::lexer::Lexer;
 
 /// A statement that has nothing to do here. The client gets a warning that says so.
@@ -15,10 +14,6 @@ pub(crate) struct Tuning {
 
 impl Tuning {
     pub(super) fn of(sql: &Sql) -> Option<Self> {
-        if let Some((name, warning)) = idle_alteration(&sql.text) {
-            let check = name.map(|name| Sql::own(format!("SELECT 1 FROM {name}")));
-            return Some(Self { tag: "ALTER TABLE", warning, check });
-        }
         let mut lexer = Lexer::new(&sql.text);
         let tag = lexer.eat_any(&["ANALYZE", "CREATE INDEX"])?;
         let warning = if tag == "ANALYZE" {

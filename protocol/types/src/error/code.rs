@@ -75,6 +75,8 @@ codes! {
     TypeMismatch = "type_mismatch";
     SeveralRows = "several_rows";
     SeveralMatches = "several_matches";
+    /// A query has called `error(message)`.
+    Raised = "raised";
     NegativeRoot = "negative_root";
     InvalidPattern = "invalid_pattern";
     DivisionByZero = "division_by_zero";
@@ -87,6 +89,11 @@ codes! {
     InvalidText = "invalid_text";
     OutOfRange = "out_of_range";
     CheckViolation = "check_violation";
+    /// Two rows have the same primary or unique key.
+    UniqueViolation = "unique_violation";
+    ForeignKeyViolation = "foreign_key_violation";
+    /// A foreign key needs a table or a key that is dropped.
+    DependentObjects = "dependent_objects";
     DuplicateSchema = "duplicate_schema";
     DuplicateName = "duplicate_name";
     /// A table lacks a column that is written or named as its key.

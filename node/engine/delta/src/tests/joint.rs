@@ -13,7 +13,7 @@ async fn two_tables() -> [Table; 2] {
     [first, second]
 }
 
-async fn emptying(tables: &[Table; 2]) -> Vec<JointPart> {
+async fn emptying(tables: &[Table; 2]) -> Vec<JointPart<'static>> {
     let mut parts = Vec::new();
     for table in tables {
         let transaction = table.begin(table.log.folder(), Isolation::ReadsTable, &["old"]).await;
@@ -33,7 +33,7 @@ async fn a_commit_that_stops_at_any_call_is_in_both_tables_or_in_none() {
         let tables = two_tables().await;
         let (parts, store) = (emptying(&tables).await, &tables[0].store);
         store.fail_after(calls);
-        let outcome = commit_jointly(("joint", "first"), parts, Vec::new()).await;
+        let outcome = commit_jointly(("joint", "first"), parts, Vec::new(), None).await;
         let has_failed = store.failing_call.swap(0, SeqCst) <= store.calls.load(SeqCst);
 
         let is_made = is_empty(&tables[first_read]).await;
@@ -59,13 +59,13 @@ async fn a_conflict_in_one_table_leaves_the_other_as_it_was_and_a_repeat_adds_no
     let tables = two_tables().await;
     let (parts, waiting) = (emptying(&tables).await, tables[0].begin("waiting", Isolation::BlindAppend, &[]).await);
     tables[1].commit(&tables[1].begin("rival", Isolation::ReadsTable, &["old"]).await, &["other"]).await.unwrap();
-    assert!(matches!(commit_jointly(("lost", "first"), parts, Vec::new()).await, Err(Error::Conflict { .. })));
+    assert!(matches!(commit_jointly(("lost", "first"), parts, Vec::new(), None).await, Err(Error::Conflict { .. })));
     assert_eq!(tables[0].paths().await, ["old"]);
 
     let (parts, again) = (emptying(&tables).await, emptying(&tables).await);
-    commit_jointly(("made", "first"), parts, Vec::new()).await.unwrap();
+    commit_jointly(("made", "first"), parts, Vec::new(), None).await.unwrap();
     let version = tables[0].latest().await.version;
-    commit_jointly(("made", "second"), again, Vec::new()).await.unwrap();
+    commit_jointly(("made", "second"), again, Vec::new(), None).await.unwrap();
     // An append that began before all this conflicts with no fence.
     assert_eq!(tables[0].commit(&waiting, &["new"]).await.unwrap(), version + 1);
 }
@@ -73,7 +73,7 @@ async fn a_conflict_in_one_table_leaves_the_other_as_it_was_and_a_repeat_adds_no
 #[tokio::test]
 async fn an_intent_keeps_out_writers_that_do_not_know_it() {
     let tables = two_tables().await;
-    commit_jointly(("joint", "first"), emptying(&tables).await, Vec::new()).await.unwrap();
+    commit_jointly(("joint", "first"), emptying(&tables).await, Vec::new(), None).await.unwrap();
     let intent = tables[1].store.content(&tables[1].store.files.lock().unwrap()[&tables[1].log.entry_name(1)]);
     let fence: serde_json::Value =
         serde_json::from_str(str::from_utf8(&intent).unwrap().lines().nth(1).unwrap()).unwrap();

@@ -29,6 +29,8 @@ const DETAILED_COLUMNS: [&str; 4] = ["definition", "view_definition", "reltuples
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CatalogNeeds {
     pub lists_schemas: bool,
+    /// Whether it needs the keys of its relations.
+    pub lists_keys: bool,
     pub relations: Vec<(Detail, RelationFilter)>,
 }
 
@@ -55,10 +57,22 @@ impl CatalogNeeds {
         let Statement::Statement(statement) = statement else { return Ok(None) };
         let mut finder = NeedFinder::default();
         walk(statement, &mut finder)?;
-        for (relation, filter) in std::mem::take(&mut finder.read) {
+        for (relation, mut filter) in std::mem::take(&mut finder.read) {
             let needs = finder.needs.get_or_insert_default();
             let detail = match relation.schema_and_name().1 {
                 "pg_attribute" | "pg_attrdef" | "columns" => Detail::Columns,
+                name @ ("pg_constraint"
+                | "table_constraints"
+                | "key_column_usage"
+                | "referential_constraints"
+                | "constraint_column_usage") => {
+                    // There, a foreign key has the name of the table that it references.
+                    if name == "constraint_column_usage" {
+                        filter = RelationFilter::default();
+                    }
+                    needs.lists_keys = true;
+                    Detail::Name
+                }
                 "pg_description" => Detail::Definition,
                 "pg_class" | "pg_tables" | "pg_views" | "pg_matviews" | "pg_stat_user_tables" | "tables" | "views" => {
                     finder.detail.unwrap_or(Detail::Name)
@@ -128,6 +142,7 @@ impl VisitorMut for NeedFinder {
         let needs = self.needs.get_or_insert_default();
         let filter = filter_of_key(self.scopes.last().map_or(&[], Vec::as_slice), key);
         match lookup {
+            Lookup::KeyDefinition => {}
             Lookup::SchemaOid | Lookup::SchemaName | Lookup::MayWriteSchema => needs.lists_schemas = true,
             Lookup::Comment | Lookup::ColumnComment | Lookup::ViewQuery | Lookup::Bytes => {
                 needs.relations.push((Detail::Definition, filter))
@@ -242,7 +257,7 @@ fn role_of(uses: &[RelationUse], expr: &Expr) -> Option<(usize, Role)> {
         (_, "nspname" | "schemaname" | "table_schema") => Role::Schema,
         (_, "relname" | "tablename" | "viewname" | "matviewname" | "table_name") => Role::Name,
         ("pg_namespace", "oid") | (_, "relnamespace") => Role::SchemaOid,
-        ("pg_class", "oid") | (_, "attrelid" | "adrelid" | "objoid" | "relid") => Role::Oid,
+        ("pg_class", "oid") | (_, "attrelid" | "conrelid" | "adrelid" | "objoid" | "relid") => Role::Oid,
         _ => return None,
     };
     Some((at, role))

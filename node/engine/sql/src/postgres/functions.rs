@@ -57,8 +57,9 @@ const RULES: &[(&str, &str)] = &[
     ),
     ("pg_indexes_size(r)", "0"),
     ("pg_database_size(d), pg_tablespace_size(t)", "NULL::BIGINT"),
+    ("pg_get_constraintdef(o), pg_get_constraintdef(o, p)", "pg_lookup('key definition', o)"),
     (
-        "pg_get_constraintdef(o), pg_get_constraintdef(o, p), pg_get_indexdef(o), pg_get_indexdef(o, n, p), \
+        "pg_get_indexdef(o), pg_get_indexdef(o, n, p), \
          pg_get_partkeydef(r), pg_get_serial_sequence(r, c), shobj_description(o, c)",
         "NULL::TEXT",
     ),

@@ -29,6 +29,8 @@ pub enum Lookup {
     ColumnComment,
     ViewQuery,
     Bytes,
+    /// Its key is the OID of a constraint.
+    KeyDefinition,
     /// The key of these is a schema.
     SchemaOid,
     SchemaName,
@@ -48,6 +50,7 @@ impl Lookup {
             "comment" => Self::Comment,
             "column comment" => Self::ColumnComment,
             "view query" => Self::ViewQuery,
+            "key definition" => Self::KeyDefinition,
             "bytes" => Self::Bytes,
             "schema oid" => Self::SchemaOid,
             "schema name" => Self::SchemaName,

@@ -21,8 +21,10 @@ const CHANGES: &str = "it can RENAME TO, SET SCHEMA, ADD, DROP, RENAME or ALTER 
 pub struct AlterTable {
     pub if_exists: bool,
     pub changes: Vec<TableChange>,
-    /// The columns that are added or get another type.
+    /// The columns that are added or get another type, and the keys that are added after all other changes.
     pub columns: DeclaredColumns,
+    /// Whether the foreign keys that reference a dropped key are dropped too.
+    pub cascades: bool,
 }
 
 /// One change of a table's definition. `declared` is a position in [`AlterTable::columns`].
@@ -76,6 +78,11 @@ impl StatementParser {
         if let Some(to) = self.rename_target(&name)? {
             return Ok((name, TableAction::Rename(Rename { to, if_exists, needs_view })));
         }
+        if self.take("OWNER TO") {
+            return self
+                .own_role()
+                .map(|()| (name, TableAction::Alter(Box::new(AlterTable { if_exists, ..AlterTable::default() }))));
+        }
         if needs_view {
             return refuse("ALTER VIEW can only RENAME TO and SET SCHEMA", "use CREATE OR REPLACE VIEW");
         }
@@ -84,7 +91,22 @@ impl StatementParser {
         while self.inner.consume_token(&Token::Comma) {
             self.table_change(&mut alter)?;
         }
+        if !alter.columns.identities.is_empty() {
+            let hint = "declare it in CREATE TABLE, and copy the rows with INSERT";
+            return refuse_unsupported("adding an identity or SERIAL column to a table is not supported", hint);
+        }
         Ok((name, TableAction::Alter(Box::new(alter))))
+    }
+
+    /// Accepts only the caller as an owner, since that changes nothing.
+    fn own_role(&mut self) -> ParseResult<()> {
+        let user = self.settings.as_ref().and_then(|settings| settings.get("session_authorization").ok());
+        let is_caller = ["CURRENT_USER", "CURRENT_ROLE", "SESSION_USER"].iter().any(|word| self.take(word));
+        if is_caller || Some(self.inner.parse_identifier()?.value) == user {
+            return Ok(());
+        }
+        let hint = "rights belong to keys: see shoal key --help; run pg_dump with --no-owner";
+        refuse_unsupported("OWNER TO another role is not supported", hint)
     }
 
     /// `RENAME TO name` or `SET SCHEMA schema`, if that comes next. A bare name stays beside the old one.
@@ -125,7 +147,7 @@ impl StatementParser {
             );
         } else if self.take("DROP CONSTRAINT") {
             let (if_exists, name) = (self.take("IF EXISTS"), self.inner.parse_identifier()?.value);
-            self.dependents();
+            alter.cascades |= self.cascades();
             TableChange::DropCheck { name, if_exists }
         } else if self.take("DROP") {
             return self.dropped_columns(alter);
@@ -170,8 +192,7 @@ impl StatementParser {
         if columns.is_empty() {
             columns.push(self.column_name()?.value);
         }
-        // Nothing depends on a column: a view finds its columns by name, whenever it is read.
-        let _ = self.take("CASCADE") || self.take("RESTRICT");
+        alter.cascades |= self.cascades();
         alter.changes.extend(columns.into_iter().map(|column| TableChange::DropColumn { column, if_exists }));
         Ok(())
     }

@@ -4,6 +4,7 @@ use datafusion::sql::sqlparser::ast::{Array, DataType, Expr, Ident, Query, Selec
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::declared_rules::{CONSTRAINTS, DeclaredCheck, DeclaredRules};
+use super::keys::{DeclaredIdentity, DeclaredKey};
 use super::parser::{ParseResult, StatementParser, refuse, refuse_unsupported};
 use super::tree::{call, cast, named, select, text};
 use crate::postgres::DeclaredType;
@@ -19,6 +20,8 @@ pub struct DeclaredColumns {
     pub rules: Vec<DeclaredRules>,
     /// The constraints that stand beside the columns.
     pub checks: Vec<DeclaredCheck>,
+    pub keys: Vec<DeclaredKey>,
+    pub identities: Vec<DeclaredIdentity>,
     names: Vec<Ident>,
     /// For each, an expression of its type. It is planned and never run.
     samples: Vec<Expr>,
@@ -29,6 +32,12 @@ pub struct DeclaredColumns {
 impl DeclaredColumns {
     /// Fails for the rules that only a table's writer obeys.
     pub(super) fn refuse_rules(&self, kind: &str) -> ParseResult<()> {
+        if !self.keys.is_empty() || !self.identities.is_empty() {
+            return refuse(
+                format!("{kind} cannot have this key or identity"),
+                "declare it on a table that takes its rows",
+            );
+        }
         if self.checks.is_empty() && self.rules.iter().all(|rules| !rules.gives_value() && rules.checks.is_empty()) {
             return Ok(());
         }
@@ -86,6 +95,9 @@ impl StatementParser {
         if self.take("WATERMARK FOR") {
             return refuse("a table has no watermark", "a stream is made by CREATE SOURCE, with the same columns");
         }
+        if self.table_key(&mut columns)? {
+            return Ok(columns);
+        }
         if let Some(check) = self.optional_check()? {
             columns.checks.push(check);
             return Ok(columns);
@@ -101,7 +113,10 @@ impl StatementParser {
                 columns.is_nullable[at] = false;
             } else if self.take("COMMENT") {
                 columns.comments[at] = Some(self.inner.parse_literal_string()?);
-            } else if !self.take("NULL") && !self.column_rule(&mut columns.rules[at])? {
+            } else if !self.take("NULL")
+                && !self.column_key(&mut columns, &name.value)?
+                && !self.column_rule(&mut columns.rules[at])?
+            {
                 break;
             }
         }
@@ -116,6 +131,7 @@ impl StatementParser {
         if columns.names.iter().any(|earlier| earlier.value.eq_ignore_ascii_case(&name.value)) {
             return refuse(format!("the column {name} is declared twice"), "give each column a name of its own");
         }
+        columns.identities.extend(DeclaredIdentity::of_type(&name.value, &self.inner.peek_token_ref().token));
         let (sample, written) = self.sample_of_type(0)?;
         columns.written_types.push(written);
         columns.rules.push(DeclaredRules::of_type(&sample));
@@ -162,8 +178,9 @@ impl StatementParser {
 /// Also takes the names that other engines have for our types.
 fn plain_type(parsed: DataType, written: &str) -> DataType {
     match written {
-        "LONG" => DataType::BigInt(None),
-        "SHORT" => DataType::SmallInt(None),
+        "SERIAL" | "SERIAL4" => DataType::Int(None),
+        "LONG" | "BIGSERIAL" | "SERIAL8" => DataType::BigInt(None),
+        "SHORT" | "SMALLSERIAL" | "SERIAL2" => DataType::SmallInt(None),
         "BYTE" => DataType::TinyInt(None),
         "BLOB" | "BINARY" | "VARBINARY" => DataType::Bytea,
         "UUID" | "JSON" => DataType::Varchar(None),

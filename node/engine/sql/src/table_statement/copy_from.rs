@@ -88,6 +88,7 @@ impl StatementParser {
         };
         let may_have_header = format == "csv" && !is_postgres && !has(&["HEADER"]);
         Ok(Insert {
+            on_conflict: None,
             overwrites: false,
             partitions: Default::default(),
             adds_columns: false,

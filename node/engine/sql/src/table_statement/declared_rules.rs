@@ -9,7 +9,8 @@ use crate::dialect::ShoalDialect;
 use crate::limits::checked;
 use crate::words::is_word;
 
-pub(super) const CONSTRAINTS: &str = "a table can have NOT NULL, DEFAULT and CHECK; keep keys unique with MERGE";
+pub(super) const CONSTRAINTS: &str =
+    "a table can have NOT NULL, DEFAULT, GENERATED, CHECK, PRIMARY KEY, UNIQUE and REFERENCES";
 
 /// What is declared of the values of one column.
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -17,6 +17,9 @@ use crate::table_name::TableName;
 
 impl StatementParser {
     pub(super) fn create(&mut self) -> ParseResult<(TableName, TableAction)> {
+        if self.take("UNIQUE INDEX") {
+            return self.unique_index();
+        }
         let replaces = self.take("OR REPLACE");
         if let Some(kind) = self.live_kind() {
             let if_exists = self.if_exists(replaces)?;

@@ -188,11 +188,8 @@ impl StatementParser {
     }
 
     fn end(&mut self) -> ParseResult<()> {
-        if self.take("ON CONFLICT") || self.take("ON DUPLICATE") {
-            return refuse(
-                "INSERT has no ON CONFLICT: tables have no keys",
-                "use MERGE INTO … WHEN MATCHED THEN UPDATE",
-            );
+        if self.take("ON DUPLICATE") {
+            return refuse_unsupported("ON DUPLICATE KEY is not supported", "say ON CONFLICT (key) DO UPDATE SET …");
         }
         if self.take("RETURNING") {
             return refuse_unsupported(
@@ -216,7 +213,9 @@ impl StatementParser {
         if !self.take("INTO") && !overwrites {
             self.expect("INTO")?;
         }
-        let name = self.table_name()?;
+        let written = self.written_table_name()?;
+        let name = self.existing_name(&written)?;
+        let alias = self.take("AS").then(|| self.inner.parse_identifier()).transpose()?;
         let mut partitions = PartitionClause::default();
         self.partition_clause(&mut partitions)?;
         let listed =
@@ -240,7 +239,12 @@ impl StatementParser {
                 prepare_values(values.rows.iter_mut().filter_map(|row| row.get_mut(at)).collect());
             }
         }
+        let on_conflict = self.on_conflict(super::qualifiers::qualifier(&written, alias.as_ref()))?;
+        if on_conflict.is_some() && (overwrites || adds_columns || !partitions.is_empty()) {
+            return refuse("ON CONFLICT cannot stand beside OVERWRITE, PARTITION or SCHEMA EVOLUTION", "use MERGE");
+        }
         let insert = Insert {
+            on_conflict,
             overwrites,
             may_have_header: false,
             copied_format: None,
@@ -259,6 +263,9 @@ impl StatementParser {
             let name = self.next_name()?;
             let cascades = !self.take("RESTRICT") && self.take("CASCADE");
             return Ok((name, TableAction::DropLive { kind, if_exists, cascades }));
+        }
+        if self.take("INDEX") {
+            return self.drop_index();
         }
         let kinds = [("TABLE", DropKind::Table), ("VIEW", DropKind::View), ("SCHEMA", DropKind::Schema)];
         let Some((_, kind)) = kinds.into_iter().find(|(word, _)| self.take(word)) else {
@@ -292,6 +299,11 @@ impl StatementParser {
     pub(super) fn dependents(&mut self) -> Option<Dependents> {
         let words = [("CASCADE", Dependents::Cascade), ("RESTRICT", Dependents::Restrict)];
         words.into_iter().find(|(word, _)| self.take(word)).map(|(_, dependents)| dependents)
+    }
+
+    /// Like [`Self::dependents`]; returns whether it is `CASCADE`.
+    pub(super) fn cascades(&mut self) -> bool {
+        self.dependents() == Some(Dependents::Cascade)
     }
 
     fn copy(&mut self) -> ParseResult<(TableName, TableAction)> {
@@ -338,13 +350,18 @@ impl StatementParser {
 
     /// A table's name, after the word TABLE if that is there.
     pub(super) fn table_name(&mut self) -> ParseResult<TableName> {
+        let name = self.written_table_name()?;
+        Ok(self.existing_name(&name)?)
+    }
+
+    fn written_table_name(&mut self) -> ParseResult<ObjectName> {
         if self.inner.peek_nth_token_ref(1).token != Token::Period {
             self.take("TABLE");
         }
         if self.take("IF EXISTS") {
             return refuse_unsupported("IF EXISTS is not supported in this statement", "leave it out");
         }
-        self.next_name()
+        Ok(self.inner.parse_object_name(false)?)
     }
 
     /// Reads the name of something that exists.

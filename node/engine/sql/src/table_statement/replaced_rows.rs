@@ -27,6 +27,7 @@ impl Insert {
         let delete = RowChange {
             operation: "DELETE",
             adds_columns: false,
+            restarts_identity: false,
             with: None,
             target: qualifier(table),
             source: None,

@@ -22,6 +22,8 @@ pub struct RowChange {
     pub operation: &'static str,
     /// Whether it says WITH SCHEMA EVOLUTION.
     pub adds_columns: bool,
+    /// Whether it is a TRUNCATE with RESTART IDENTITY.
+    pub restarts_identity: bool,
     pub(super) with: Option<With>,
     /// The name by which expressions refer to the table.
     pub(super) target: Ident,
@@ -154,9 +156,11 @@ impl StatementParser {
         let clauses = vec![ChangeClause { rows: ClauseRows::Matched, condition: None, effect: ClauseEffect::Delete }];
         let target = [Ident::new("target")];
         let name = self.table_name()?;
-        // They are about sequences and foreign keys, which no table has.
-        let _ = (self.take("RESTART IDENTITY") || self.take("CONTINUE IDENTITY"), self.dependents());
-        Ok((name, self.row_change("TRUNCATE", &target, None, clauses).with_distinct_names(&target)?))
+        let restarts_identity = !self.take("CONTINUE IDENTITY") && self.take("RESTART IDENTITY");
+        // Even with CASCADE, the commit refuses to remove rows that another table references.
+        self.dependents();
+        let change = RowChange { restarts_identity, ..self.row_change("TRUNCATE", &target, None, clauses) };
+        Ok((name, change.with_distinct_names(&target)?))
     }
 
     pub(super) fn update(&mut self) -> ParseResult<(TableName, TableAction)> {
@@ -206,7 +210,7 @@ impl StatementParser {
         Ok((self.existing_name(&name)?, qualifier(&name, alias.as_ref())))
     }
 
-    fn condition(&mut self) -> ParseResult<Option<Expr>> {
+    pub(super) fn condition(&mut self) -> ParseResult<Option<Expr>> {
         Ok(if self.take("WHERE") { Some(checked(self.inner.parse_expr()?)?) } else { None })
     }
 
@@ -220,6 +224,7 @@ impl StatementParser {
         RowChange {
             operation,
             adds_columns: false,
+            restarts_identity: false,
             with: self.with.take(),
             target: last_of(target),
             source,
@@ -274,7 +279,7 @@ fn merge_clause(clause: MergeClause, target: &[Ident]) -> ParseResult<ChangeClau
     Ok(ChangeClause { rows, condition: clause.predicate, effect })
 }
 
-fn assignments(set: Vec<Assignment>, target: &[Ident]) -> ParseResult<NewValues> {
+pub(super) fn assignments(set: Vec<Assignment>, target: &[Ident]) -> ParseResult<NewValues> {
     let mut all = Vec::new();
     for Assignment { target: columns, value } in set {
         all.extend(match (columns, value) {

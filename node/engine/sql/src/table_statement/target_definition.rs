@@ -21,6 +21,8 @@ pub struct TargetDefinition {
     pub has_header: bool,
     /// The columns of the source of a MERGE that has `*`.
     pub source_columns: Vec<String>,
+    /// Set if an INSERT with ON CONFLICT runs as a MERGE.
+    pub conflict: Option<super::on_conflict::ConflictKeys>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +37,11 @@ impl TableStatement {
     /// Puts the defaults of the table into the statement. Without this, each default is NULL.
     pub fn complete_for(&mut self, target: &TargetDefinition) -> Result<()> {
         match &mut self.action {
+            TableAction::Insert(insert) if target.conflict.is_some() => {
+                target.complete_insert(insert)?;
+                let mut change = insert.as_merge(target)?;
+                target.complete_change(&mut change).map(|()| self.action = TableAction::ChangeRows(change))
+            }
             TableAction::Insert(insert) => target.complete_insert(insert),
             TableAction::ChangeRows(change) => target.complete_change(change),
             _ => Ok(()),
@@ -112,7 +119,7 @@ impl TargetColumn {
     }
 
     /// Replaces the word DEFAULT among the column's values.
-    fn fill(&self, mut values: Vec<&mut Expr>) -> Result<()> {
+    pub(super) fn fill(&self, mut values: Vec<&mut Expr>) -> Result<()> {
         let mark = default_mark();
         let Some(text) = self.default.as_ref().filter(|_| values.iter().any(|value| **value == mark)) else {
             return Ok(());

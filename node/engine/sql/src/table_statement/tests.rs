@@ -63,7 +63,7 @@ fn queries_are_left_alone() {
 #[test]
 fn a_clause_without_effect_is_refused_by_name() {
     for (sql, named) in [
-        ("CREATE TABLE s.t (a INT PRIMARY KEY)", "PRIMARY KEY"),
+        ("CREATE TABLE s.t (a INT REFERENCES s.u ON DELETE CASCADE)", "ON DELETE CASCADE"),
         ("CREATE TABLE s.t (a INT, UNIQUE (a))", "UNIQUE"),
         ("CREATE SOURCE s.t (a INT DEFAULT 3)", "DEFAULT"),
         ("CREATE TABLE s.t (a INT) CLUSTER BY (a)", "CLUSTER"),
@@ -75,7 +75,7 @@ fn a_clause_without_effect_is_refused_by_name() {
         ("CREATE SINK s.t AS SELECT 1", "FROM a source"),
         ("CREATE VIEW s.t AS SELECT 1 EMIT ON WINDOW CLOSE", "ON"),
         ("CREATE VIEW s.t AS FROM TABLE(TUMBLE(TABLE u, DESCRIPTOR(at), INTERVAL '1' HOUR))", "FROM TUMBLE(live.bids"),
-        ("INSERT INTO s.t VALUES (1) ON CONFLICT DO NOTHING", "ON CONFLICT"),
+        ("INSERT INTO s.t VALUES (1) ON CONFLICT DO UPDATE SET a = 1", "ON CONFLICT"),
         ("DELETE FROM s.t WHERE a LIMIT 1", "LIMIT"),
         ("UPDATE s.t SET a = 1 RETURNING a", "RETURNING"),
         ("OPTIMIZE s.t FULL", "FULL"),

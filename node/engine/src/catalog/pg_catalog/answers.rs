@@ -24,13 +24,16 @@ impl CatalogFacts {
                 answer(key, value.clone());
             }
         }
+        if lookup == Lookup::KeyDefinition {
+            self.key_definitions().for_each(|(oid, text)| answer(oid.to_string(), text));
+        }
         let visible = self.visible_oids();
         for Relation { oid, schema, name, may_write, details, .. } in self.all_relations() {
             let is_visible = visible.get(name.as_str()) == Some(oid);
             let whole = || format!("{}.{}", quote_ident(schema), quote_ident(name));
             let shortest = || if is_visible { quote_ident(name) } else { whole() };
             let value = match lookup {
-                Lookup::SchemaOid | Lookup::SchemaName | Lookup::MayWriteSchema => break,
+                Lookup::SchemaOid | Lookup::SchemaName | Lookup::MayWriteSchema | Lookup::KeyDefinition => break,
                 Lookup::Oid | Lookup::OptionalOid => {
                     [whole(), shortest()].into_iter().for_each(|name| answer(name, oid.to_string()));
                     None

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use arrow::array::{RecordBatch, RecordBatchOptions, StringArray, new_null_array};
+use arrow::array::{ListArray, RecordBatch, RecordBatchOptions, StringArray, new_null_array};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
+use arrow::datatypes::{DataType, Field, Int16Type, Schema, SchemaRef, TimeUnit};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{Result as DfResult, TableReference};
 use datafusion::datasource::memory::MemorySourceConfig;
@@ -92,9 +92,21 @@ impl SystemTable {
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let chosen = projection.map_or_else(|| (0..self.relation.columns.len()).collect(), <[usize]>::to_vec);
         let (rows, schema) = (self.facts.rows(self.relation), Arc::new(self.schema.project(&chosen)?));
+        let keys = self.facts.key_rows(self.relation.schema_and_name().1);
+        let count = keys.as_ref().map_or(rows.len(), Vec::len);
         let values = |at: usize| {
             let (SystemColumn { name, default, column_type }, to) =
                 (&self.relation.columns[at], self.schema.field(at).data_type());
+            if let Some(keys) = &keys {
+                let texts = keys.iter().map(|row| row.get(name));
+                return match column_type.is_array {
+                    true => {
+                        let numbers = texts.map(|text| Some(text?.split(' ').map(|number| number.parse().ok())));
+                        cast(&ListArray::from_iter_primitive::<Int16Type, _, _>(numbers), to)
+                    }
+                    false => cast(&texts.collect::<StringArray>(), to),
+                };
+            }
             if column_type.is_array {
                 return Ok(new_null_array(to, rows.len()));
             }
@@ -102,7 +114,7 @@ impl SystemTable {
             cast(&texts.collect::<StringArray>(), to)
         };
         let columns = chosen.into_iter().map(values).collect::<Result<_, _>>()?;
-        let options = RecordBatchOptions::new().with_row_count(Some(rows.len()));
+        let options = RecordBatchOptions::new().with_row_count(Some(count));
         let batch = RecordBatch::try_new_with_options(Arc::clone(&schema), columns, &options)?;
         Ok(MemorySourceConfig::try_new_exec(&[vec![batch]], schema, None)?)
     }

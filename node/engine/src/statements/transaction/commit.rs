@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use shoal_delta::{DecidingStep, Isolation, JointPart, JointVersion, PreparedCommit, Transaction, commit_jointly};
+use shoal_delta::{DecidingStep, Isolation, JointPart, JointVersion, PreparedCommit, Transaction};
 use shoal_sql::{OpenTransaction, TableName};
 use shoal_types::{Error, ErrorClass, Result, is_remote_url, wire};
 use uuid::Uuid;
@@ -12,6 +12,7 @@ use super::fate::Fate;
 use super::journal;
 use super::steps::{CommitSteps, Step, StepAction, new_name_of};
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE, ViewDefinition};
+use crate::keys::KeyGuard;
 use crate::statements::create_view::schema_definition;
 use crate::statements::drop::{drop_table, own_retention_ms, remind_of_purge};
 use crate::statements::rename::{check_places, check_unused};
@@ -120,6 +121,12 @@ impl<'a> Committer<'a> {
                 self.check_unchanged(&step.folder).await?;
             }
         }
+        let mut guard = KeyGuard::of_planner(self.catalog)?;
+        for (step, prepared) in creations.iter().zip(&prepared).chain(contested.iter().zip(&parts)).collect::<Vec<_>>()
+        {
+            self.admit(&mut guard, step, prepared).await?;
+        }
+        guard.check_all().await?;
         let mut created = Vec::new();
         let are_several = steps.creations.len() + steps.contested.len() > 1;
         for (step, prepared) in creations.iter().zip(&prepared).chain(contested.iter().zip(&parts)).collect::<Vec<_>>()
@@ -140,10 +147,10 @@ impl<'a> Committer<'a> {
                 let log = self.catalog.stored_log(&step.folder)?;
                 log.mark_undecided(&self.id_of(step), &deciding.folder, self.evidence_of(deciding)?).await?;
             }
-            self.take(step, prepared).await?;
+            self.take_checked(&guard, step, prepared).await?;
         }
         if parts.len() > 1 {
-            return Box::pin(self.take_jointly(contested.into_iter().zip(parts).collect(), created)).await;
+            return Box::pin(self.take_jointly(&guard, contested.into_iter().zip(parts).collect(), created)).await;
         }
         match (contested.first(), parts.pop()) {
             (Some(step), Some(PreparedStep::DropTable(table, retain_ms))) => {
@@ -154,10 +161,20 @@ impl<'a> Committer<'a> {
                 if let PreparedStep::Commit(commit) = &mut prepared {
                     commit.transaction.created = created;
                 }
-                self.take(step, prepared).await
+                self.take_checked(&guard, step, prepared).await
             }
             _ => Ok(()),
         }
+    }
+
+    /// Adds the change of a step to the check of keys.
+    async fn admit(&self, guard: &mut KeyGuard<'_>, step: &Step, prepared: &PreparedStep) -> Result<()> {
+        let (log, commit) = match prepared {
+            PreparedStep::Commit(commit) => (self.catalog.stored_log(&step.folder)?, commit),
+            PreparedStep::RenameTable(table, Some(commit)) => (table.log.clone(), commit),
+            _ => return Ok(()),
+        };
+        guard.admit(self.catalog, (&step.folder, &log), &commit.transaction).await
     }
 
     /// Tells readers how to see whether a step was taken.
@@ -189,7 +206,12 @@ impl<'a> Committer<'a> {
         self.transaction.pins.get(folder).map_or(0, |pin| pin.version.saturating_add(1))
     }
 
-    async fn take_jointly(&self, steps: Vec<(&Step, PreparedStep)>, created: Vec<JointVersion>) -> Result<()> {
+    async fn take_jointly(
+        &self,
+        guard: &KeyGuard<'_>,
+        steps: Vec<(&Step, PreparedStep)>,
+        created: Vec<JointVersion>,
+    ) -> Result<()> {
         let mut parts = Vec::new();
         for (step, prepared) in steps {
             let commit = match prepared {
@@ -200,7 +222,7 @@ impl<'a> Committer<'a> {
             let (log, was_read) = (self.catalog.stored_log(&step.folder)?, ReadPartitions::of_commit(&commit));
             parts.push(JointPart { log, commit, was_read });
         }
-        commit_jointly((&uuid_of(&self.digest), &Uuid::new_v4().to_string()), parts, created).await
+        guard.commit_jointly((&uuid_of(&self.digest), &Uuid::new_v4().to_string()), parts, created).await
     }
 
     async fn prepare_drop(&self, step: &Step, table: &CatalogTable, retain_ms: u64) -> Result<PreparedCommit> {
@@ -369,12 +391,18 @@ impl<'a> Committer<'a> {
     }
 
     async fn take(&self, step: &Step, prepared: PreparedStep) -> Result<()> {
+        let mut guard = KeyGuard::of_planner(self.catalog)?;
+        self.admit(&mut guard, step, &prepared).await?;
+        self.take_checked(&guard, step, prepared).await
+    }
+
+    async fn take_checked(&self, guard: &KeyGuard<'_>, step: &Step, prepared: PreparedStep) -> Result<()> {
         let (folder, id, store) = (&step.folder, self.id_of(step), self.catalog.store()?);
         match prepared {
             PreparedStep::Commit(commit) => {
                 let metrics: Vec<_> = commit.metrics.iter().map(|(key, count)| (key.as_str(), *count)).collect();
                 let (log, was_read) = (self.catalog.stored_log(folder)?, ReadPartitions::of_commit(&commit));
-                log.commit_reading(&commit.transaction, &*was_read, &[], &metrics).await.map(drop)
+                guard.commit((folder, &log), (&commit.transaction, &*was_read), &[], &metrics).await.map(drop)
             }
             PreparedStep::CreateView(content) => {
                 match store.create(&ViewDefinition::file_name(folder), content).await? || self.is_taken(step).await? {

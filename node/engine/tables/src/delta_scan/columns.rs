@@ -17,7 +17,7 @@ use crate::table::table_type;
 pub const MAPPED_NAMES_KEY: &str = "shoal:mapped_names";
 
 /// The Arrow schema in which a file is decoded, with its field ids.
-pub(crate) fn file_schema(parquet: &SchemaDescriptor) -> Result<Schema, ParquetError> {
+pub fn file_schema(parquet: &SchemaDescriptor) -> Result<Schema, ParquetError> {
     let mut is_int96 = parquet.columns().iter().map(|leaf| leaf.physical_type() == Type::INT96);
     let column = |field: &FieldRef| {
         let field = with_far_timestamps(field, &mut is_int96);
@@ -41,7 +41,7 @@ fn with_far_timestamps(field: &FieldRef, is_int96: &mut impl Iterator<Item = boo
 }
 
 /// The index of the field that holds `stored`: by id where both have one, else by name.
-pub(crate) fn find_field(in_file: &Fields, stored: &Field) -> Option<usize> {
+pub fn find_field(in_file: &Fields, stored: &Field) -> Option<usize> {
     // In Iceberg, the present name of a field may have been another field's.
     if let Some(names) = stored.metadata().get(MAPPED_NAMES_KEY) {
         let is_mapped = |name: &String| serde_json::from_str::<Vec<String>>(names).is_ok_and(|all| all.contains(name));

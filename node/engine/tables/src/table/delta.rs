@@ -23,6 +23,7 @@ use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_types::{Error, Result};
 
 use self::statistics::LogStatistics;
+pub use self::statistics::logged_bounds;
 use super::group::{Split, partitions, stable_partitions};
 use super::parquet::{FOOTERS_AT_ONCE, footer, row_groups};
 use super::types::table_type;

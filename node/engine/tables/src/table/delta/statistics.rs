@@ -169,6 +169,12 @@ fn estimate(count: Option<usize>) -> Precision<usize> {
     count.map_or(Precision::Absent, Precision::Inexact)
 }
 
+/// Returns the lower and the upper bounds of a column, from the statistics of each file. NULL is unknown.
+pub fn logged_bounds(statistics: &[Value], column: &str, data_type: &DataType) -> [ArrayRef; 2] {
+    [("minValues", Side::Lower), ("maxValues", Side::Upper)]
+        .map(|(key, side)| bounds(statistics.iter().map(|file| &file[key][column]), data_type, side))
+}
+
 /// Converts the files' JSON values into bounds that are true even if the writer rounded them.
 fn bounds<'a>(values: impl Iterator<Item = &'a Value>, data_type: &DataType, side: Side) -> ArrayRef {
     let text = |value: &Value| match (value, data_type) {

@@ -1,0 +1,78 @@
+//! The hidden files that a table keeps for its keys: links to related tables, and sequences.
+//!
+//! They are outside the log, so writing them conflicts with no commit, and no rollback undoes them.
+
+use bytes::Bytes;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use shoal_ports::StoredFile;
+use shoal_types::{Error, Result};
+
+use crate::DeltaLog;
+use crate::relative_path::{follow, path_between};
+
+const KEYS_FOLDER: &str = "_shoal_keys";
+
+impl DeltaLog {
+    /// Records in both folders that a foreign key may connect their tables. A link is only a hint.
+    pub async fn link(&self, other: &Self) -> Result<()> {
+        for (from, to) in [(other, self), (self, other)] {
+            let path = utf8_percent_encode(&path_between(from.folder(), to.folder()), NON_ALPHANUMERIC).to_string();
+            from.store.create(&from.name_of(&format!("{KEYS_FOLDER}/links/{path}")), Bytes::from_static(b"\n")).await?;
+        }
+        Ok(())
+    }
+
+    /// The folders of all tables that a foreign key may connect with this one.
+    pub async fn linked_folders(&self) -> Result<Vec<String>> {
+        let links = self.store.list(&self.name_of(&format!("{KEYS_FOLDER}/links")), None).await?;
+        let target = |link| follow(self.folder(), &percent_decode_str(last_part(link)).decode_utf8_lossy());
+        Ok(links.iter().filter(|link| !last_part(link).starts_with('.')).map(target).collect())
+    }
+
+    /// Lists the links and sequences.
+    pub async fn key_files(&self) -> Result<Vec<StoredFile>> {
+        self.store.list(&self.name_of(KEYS_FOLDER), None).await
+    }
+
+    /// Reserves `count` numbers of a sequence, and returns the first. A sequence without a file begins at `start`.
+    ///
+    /// Each reservation creates the file of the next generation, which holds the next free number.
+    pub async fn reserve_numbers(&self, sequence: &str, start: i64, count: i64) -> Result<i64> {
+        let folder = self.name_of(&format!("{KEYS_FOLDER}/sequences/{sequence}"));
+        let generations = async || {
+            let files = self.store.list(&folder, None).await?.into_iter();
+            let numbered = files.filter_map(|file| Some((last_part(&file).parse::<u64>().ok()?, file)));
+            Result::<Vec<_>>::Ok(numbered.collect())
+        };
+        // Each round that fails is another writer's success, so the rounds need no limit.
+        loop {
+            let (generation, first) = match generations().await?.last() {
+                None => (0, start),
+                Some((generation, file)) => match self.store.read(file).await {
+                    Ok(text) => (generation + 1, serde_json::from_slice(&text).map_err(|error| self.damaged(error))?),
+                    Err(_) if self.store.find(&file.file.name).await?.is_none() => continue,
+                    Err(error) => return Err(error),
+                },
+            };
+            let exhausted = || Error::invalid("an identity column has no more numbers", "nothing was changed");
+            let next = first.checked_add(count).ok_or_else(exhausted)?;
+            if !self.store.create(&format!("{folder}/{generation:020}"), format!("{next}\n").into()).await? {
+                continue;
+            }
+            // The name may have been free only because a later writer had deleted that generation.
+            if let [earlier @ .., (last, _)] = &generations().await?[..]
+                && *last == generation
+            {
+                // The one before stays, so that a listing under way cannot miss both.
+                for (_, file) in earlier.iter().rev().skip(1) {
+                    self.store.remove(file).await?;
+                }
+                return Ok(first);
+            }
+        }
+    }
+}
+
+fn last_part(file: &StoredFile) -> &str {
+    file.file.name.rsplit('/').next().unwrap_or_default()
+}

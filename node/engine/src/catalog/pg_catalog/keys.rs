@@ -1,0 +1,175 @@
+//! The rows of `pg_constraint`, and of the views of `information_schema` that list keys.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use shoal_delta::{KeyKind, TableKey};
+use shoal_sql::CATALOG;
+use shoal_sql::postgres::quote_ident;
+use shoal_types::{ErrorClass, Result};
+
+use super::{CatalogFacts, Relation, oid_of};
+use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
+use crate::keys::KeyGuard;
+
+/// The values of a row, by their columns. The numbers of an array are separated by spaces.
+pub(super) type KeyRow = BTreeMap<&'static str, String>;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Key {
+    is_primary: bool,
+    is_enforced: bool,
+    is_deferred: bool,
+    own: KeyPlace,
+    /// What a foreign key references.
+    parent: Option<KeyPlace>,
+}
+
+/// A constraint and its columns in one table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct KeyPlace {
+    schema: String,
+    table: String,
+    constraint: String,
+    /// Each with its position in the table, from 1.
+    columns: Vec<(String, usize)>,
+}
+
+impl Catalog<'_> {
+    pub(super) async fn keys_of(&self, folder: &str) -> Result<Vec<Key>> {
+        let Some(table) = self.readable_table(folder).await? else { return Ok(Vec::new()) };
+        let (metadata, mut keys) = (&table.snapshot.metadata, Vec::new());
+        for key in metadata.keys().unwrap_or_default() {
+            let mut parent = None;
+            if let Some((name, columns)) = KeyGuard::current_parent(self, (folder, metadata), &key).await? {
+                let table = self.readable_table(&name.folder).await?;
+                let its_keys = table.iter().flat_map(|it| it.snapshot.metadata.keys().unwrap_or_default());
+                let is_referenced = |it: &TableKey| key.referenced_id() == Some(&it.id);
+                let constraint = its_keys.filter(is_referenced).map(|it| it.name).next().unwrap_or_default();
+                parent = Some(KeyPlace::new(&name.folder, table.as_ref(), constraint, columns));
+            }
+            let TableKey { name, columns, kind, is_enforced, is_deferred, .. } = key;
+            let own = KeyPlace::new(folder, Some(&table), name, columns);
+            keys.push(Key { is_primary: kind == KeyKind::Primary, is_enforced, is_deferred, own, parent });
+        }
+        Ok(keys)
+    }
+
+    async fn readable_table(&self, folder: &str) -> Result<Option<CatalogTable>> {
+        match self.listed_entry(folder).await {
+            Ok(Some(CatalogEntry::Table(table))) => Ok(Some(table)),
+            Err(error) if error.class() != ErrorClass::User => Err(error),
+            _ => Ok(None),
+        }
+    }
+}
+
+impl KeyPlace {
+    fn new(folder: &str, table: Option<&CatalogTable>, constraint: String, columns: Vec<String>) -> Self {
+        let schema = table.and_then(|it| it.snapshot.metadata.schema().ok());
+        let position = |name: &str| schema.as_ref().and_then(|it| it.index_of(name).ok()).map_or(0, |at| at + 1);
+        let columns = columns.into_iter().map(|name| (name.clone(), position(&name))).collect();
+        let (schema, table) = folder.split_once('/').unwrap_or(("", folder));
+        Self { schema: schema.to_owned(), table: table.to_owned(), constraint, columns }
+    }
+
+    fn names(&self) -> String {
+        self.columns.iter().map(|(name, _)| quote_ident(name)).collect::<Vec<_>>().join(", ")
+    }
+
+    fn positions(&self) -> String {
+        self.columns.iter().map(|(_, at)| at.to_string()).collect::<Vec<_>>().join(" ")
+    }
+}
+
+impl Key {
+    fn oid(&self) -> u32 {
+        oid_of(&format!("{}/{}/{}", self.own.schema, self.own.table, self.own.constraint))
+    }
+
+    fn kind(&self) -> (&'static str, &'static str) {
+        match (&self.parent, self.is_primary) {
+            (Some(_), _) => ("f", "FOREIGN KEY"),
+            (None, true) => ("p", "PRIMARY KEY"),
+            (None, false) => ("u", "UNIQUE"),
+        }
+    }
+
+    /// Returns the values that it has in all relations.
+    fn row(&self, relation: &Relation) -> KeyRow {
+        let word = |is_so: bool| if is_so { "YES" } else { "NO" };
+        let (Self { own, is_deferred, is_enforced, .. }, (letter, words)) = (self, self.kind());
+        let mut row = KeyRow::new();
+        let mut set = |columns: &'static str, value: &dyn ToString| {
+            row.extend(columns.split(' ').map(|column| (column, value.to_string())));
+        };
+        set("oid", &self.oid());
+        set("conname constraint_name", &own.constraint);
+        set("connamespace", &oid_of(&own.schema));
+        set("conrelid", &relation.oid);
+        set("contype", &letter);
+        set("constraint_type", &words);
+        set("conkey", &own.positions());
+        set("condeferrable condeferred", is_deferred);
+        set("is_deferrable initially_deferred", &word(*is_deferred));
+        set("convalidated", is_enforced);
+        set("enforced", &word(*is_enforced));
+        set("conislocal connoinherit", &true);
+        set("contypid conindid conparentid confrelid coninhcount", &0);
+        set("constraint_catalog table_catalog unique_constraint_catalog", &CATALOG);
+        set("constraint_schema table_schema", &own.schema);
+        set("table_name", &own.table);
+        if let Some(parent) = &self.parent {
+            set("confrelid", &oid_of(&format!("{}/{}", parent.schema, parent.table)));
+            set("confkey", &parent.positions());
+            set("confupdtype confdeltype", &"a");
+            set("confmatchtype", &"s");
+            set("unique_constraint_schema", &parent.schema);
+            set("unique_constraint_name", &parent.constraint);
+            set("match_option", &"NONE");
+            set("update_rule delete_rule", &"NO ACTION");
+        }
+        row
+    }
+}
+
+impl CatalogFacts {
+    /// Returns `None` for a relation that does not list keys.
+    pub(super) fn key_rows(&self, relation: &str) -> Option<Vec<KeyRow>> {
+        let keys = self.relations.iter().flat_map(|table| table.keys.iter().map(move |key| (key, key.row(table))));
+        let by_column = |place: &KeyPlace, row: KeyRow, is_foreign: bool| {
+            let of_column = |((name, _), at): (&(String, usize), usize)| {
+                let mut row = row.clone();
+                row.extend([("table_schema", place.schema.clone()), ("table_name", place.table.clone())]);
+                row.extend([("column_name", name.clone()), ("ordinal_position", at.to_string())]);
+                row.extend(is_foreign.then(|| ("position_in_unique_constraint", at.to_string())));
+                row
+            };
+            place.columns.iter().zip(1..).map(of_column).collect::<Vec<_>>()
+        };
+        Some(match relation {
+            "pg_constraint" | "table_constraints" => keys.map(|(_, row)| row).collect(),
+            "referential_constraints" => keys.filter(|(key, _)| key.parent.is_some()).map(|(_, row)| row).collect(),
+            "key_column_usage" => keys.flat_map(|(key, row)| by_column(&key.own, row, key.parent.is_some())).collect(),
+            "constraint_column_usage" => {
+                keys.flat_map(|(key, row)| by_column(key.parent.as_ref().unwrap_or(&key.own), row, false)).collect()
+            }
+            _ => return None,
+        })
+    }
+
+    /// Returns the OID of each key, and the key as `pg_get_constraintdef` prints it.
+    pub(super) fn key_definitions(&self) -> impl Iterator<Item = (u32, String)> {
+        self.relations.iter().flat_map(|table| &table.keys).map(|key| {
+            let mut text = format!("{} ({})", key.kind().1, key.own.names());
+            if let Some(parent) = &key.parent {
+                let is_visible = self.search_path.first() == Some(&parent.schema);
+                let schema = if is_visible { String::new() } else { format!("{}.", quote_ident(&parent.schema)) };
+                text += &format!(" REFERENCES {schema}{}({})", quote_ident(&parent.table), parent.names());
+            }
+            text += if key.is_deferred { " DEFERRABLE INITIALLY DEFERRED" } else { "" };
+            text += if key.is_enforced { "" } else { " NOT ENFORCED" };
+            (key.oid(), text)
+        })
+    }
+}
