@@ -24,8 +24,9 @@ const FORMATS: &str = "say FORMAT csv, json, parquet, avro, orc or xlsx";
 const SPELLINGS: [&str; 6] =
     ["DATEFORMAT", "DATE_FORMAT", "TIMESTAMPFORMAT", "TIMESTAMP_FORMAT", "DECIMAL_SEPARATOR", "THOUSANDS"];
 
-const FLAGS: [&str; 8] = [
+const FLAGS: [&str; 9] = [
     "HEADER",
+    "UNITS",
     "NULL_PADDING",
     "IGNORE_ERRORS",
     "AUTO_DETECT",
@@ -86,6 +87,12 @@ impl StatementParser {
             true => InsertColumns::ByPosition,
             false => InsertColumns::Listed(values_of(listed)),
         };
+        if has(&["REJECTS"]) {
+            return refuse(
+                "COPY has no option REJECTS",
+                "INSERT them from read_csv('…', rejects => true) or read_json",
+            );
+        }
         let may_have_header = format == "csv" && !is_postgres && !has(&["HEADER"]);
         Ok(Insert {
             on_conflict: None,
