@@ -26,6 +26,9 @@ const MESH_WITH_LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/r
 /// Version 0.5.0: a named actor, witnesses and a commit to two tables, with a backup beside the peers.
 const MESH_WITH_ACTORS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/mesh-0.5.0.tar.gz");
 
+/// Version 0.6.0: the files of tables whose text columns have stored formats.
+const TABLES_WITH_FORMATS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/formats-0.6.0.tar.gz");
+
 /// The secret of the archived meshes, and of no other test's.
 const SECRET: &str = "a secret that only the tests know";
 
@@ -165,4 +168,17 @@ fn actors_transactions_and_backups_of_an_earlier_release_open_under_its_placemen
     csv("UPDATE shop.stock SET n = 0");
     peer.ok(&["restore", &mesh.path("backup"), "--only", "shop/stock", "--as", "shop/saved"]);
     assert_eq!(csv("FROM shop.saved"), "n\n7\n");
+}
+
+#[test]
+fn a_sink_converts_a_table_with_stored_formats_and_a_view_follows_it() {
+    let (mesh, tables) = (Mesh::of(1), unpack(TABLES_WITH_FORMATS));
+    let peer = &mesh.peers[0];
+    let csv = |query: &str| peer.ok(&["sql", "--format", "csv", query]);
+    peer.ok(&["put", tables.path().join("s/orders").to_str().unwrap(), "s/orders/"]);
+    csv("CREATE MATERIALIZED VIEW s.total AS SELECT max(day) AS last, sum(kg) AS kg FROM s.orders");
+    assert_eq!(csv("FROM s.total"), "last,kg\n2026-01-20,1253.0\n");
+    csv("CREATE SOURCE s.new (id BIGINT, day DATE, kg DOUBLE); INSERT INTO s.new VALUES (4, '2026-02-03', 2.375); \
+         CREATE SINK s.copy FROM s.new WITH (connector = 'delta', table = 's/orders', interval = '1 second')");
+    wait("the sink's row", || (csv("FROM s.total") == "last,kg\n2026-02-03,1255.375\n").then_some(()));
 }

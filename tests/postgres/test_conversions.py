@@ -9,12 +9,17 @@ import random
 from pathlib import Path
 from typing import Any
 
+import duckdb
+import harness
 import openpyxl
+import pandas
 import psycopg
 import pytest
 from conversion_cases import cases
 from conversion_engines import DIALECTS, REFUSED, Oracles, Refusal, outcome, shoal_engine, store_sources
 from conversion_exceptions import reason
+from harness import Shoal
+from pyspark.sql import SparkSession
 from servers import Server
 
 
@@ -103,6 +108,27 @@ def test_what_is_made_of_a_file_filters_and_sorts_as_its_values_do(
             later = [at for at in order if values[at] >= least]
             assert ids(f"SELECT id FROM {table} WHERE {column} >= {bound} ORDER BY {column}") == later, (table, column)
             assert ids(f"SELECT id FROM {table} WHERE {column} = (SELECT max({column}) FROM {table})") == order[-1:]
+
+
+def test_a_file_has_its_types_in_a_view_in_python_in_spark_and_in_another_engine(tmp_path: Path) -> None:
+    columns = spelled_columns(random.Random("interfaces"))
+    write_texts(tmp_path / "a.csv", [("id", *columns), *zip(range(40), *(texts for _, texts, _ in columns.values()))])
+    here = Shoal(tmp_path, {})
+    copies = "CREATE TABLE s.t AS FROM 'a.csv'; CREATE VIEW s.v AS FROM 'a.csv'; COPY (FROM 'a.csv') TO 'a.parquet'"
+    here.run("sql", "--local", copies)
+    here.run("sql", "--local", "FROM s.v", "-o", "a.arrow")
+    with harness.serving_command(here, "spark", "--listen", "127.0.0.1:0") as told:
+        spark = SparkSession.builder.remote(told["SPARK_REMOTE"]).create()
+        try:
+            frames = {name: spark.table(name).toPandas() for name in ("s.t", "s.v")}
+        finally:
+            spark.stop()
+    frames["arrow"] = pandas.read_feather(tmp_path / "a.arrow")
+    frames["duckdb"] = duckdb.sql(f"FROM '{tmp_path}/a.parquet'").df()
+    for name, frame in frames.items():
+        for column, (values, _, _) in columns.items():
+            order = sorted((at for at, value in enumerate(values) if value is not None), key=values.__getitem__)
+            assert list(frame.dropna(subset=column).sort_values(column).id) == order, (name, column)
 
 
 def test_dates_of_two_spellings_are_one_type_in_a_table(mesh: Server, db: Any, tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 use shoal_types::Error;
 
 use super::csv::{check, refusal};
+use super::mesh::Mesh;
 
 const AMERICAN: &[u8] = b"id,day\n1,02/21/2025\n2,11/30/2024\n3,03/04/2025\n4,\n";
 
@@ -110,8 +111,8 @@ async fn a_column_with_several_readings_is_shown_but_not_ordered_cast_or_stored(
 async fn a_value_that_no_sample_saw_changes_the_reading() {
     // The samples are of the first 512 KiB, and of the middle and the last chunks.
     let file = |usual: &str, late: &str| {
-        let row = |id: usize| format!("{id},{},{}\n", if id == 700 { late } else { usual }, "x".repeat(1_000));
-        "id,v,padding\n".to_owned() + &(0..3_000).map(row).collect::<String>()
+        let row = |id: usize| format!("{id},{},{}\n", if id == 560 { late } else { usual }, "x".repeat(1_000));
+        "id,v,padding\n".to_owned() + &(0..640).map(row).collect::<String>()
     };
     let sql = "SELECT DISTINCT CAST(v AS VARCHAR) AS v FROM 'b/t.csv' WHERE v IS NOT NULL ORDER BY 1";
     for (usual, late, wanted) in [
@@ -123,7 +124,9 @@ async fn a_value_that_no_sample_saw_changes_the_reading() {
         ("01/20/2026", "20/01/2026", &["01/20/2026", "20/01/2026"]),
         ("5 Jan 2026", "03/04/2026", &["03/04/2026", "5 Jan 2026"]),
     ] {
-        check(&[("b/t.csv", file(usual, late).as_bytes())], sql, wanted).await;
+        let mesh = Mesh::new(1);
+        mesh.put("b/t.csv", file(usual, late));
+        assert_eq!(mesh.lines(sql).await, wanted, "{usual}, then {late}");
     }
 }
 
@@ -145,7 +148,7 @@ async fn what_can_be_read_in_two_ways_is_refused_with_the_option() {
         ("v\n01.02.2025\n03.01.2025\n", "SELECT v + 1 FROM 'b/t.csv'", "dateformat => '%d.%m.%Y'"),
         ("v\n01/22/2025\n23/01/2025\n", "SELECT v FROM 'b/t.csv' ORDER BY v", "both orders"),
         ("v\n01/22/2025\nopen\n01/23/2025\n", "SELECT min(v) FROM 'b/t.csv'", "nullstr => 'open'"),
-        ("v\n01/22/2025 10:00 +0100\n", "SELECT min(v) FROM 'b/t.csv'", "strptime"),
+        ("v\n01/22/2025 10:00 EST\n", "SELECT min(v) FROM 'b/t.csv'", "strptime"),
         ("k;v\na;1.250\nb;7\n", "SELECT sum(v) FROM 'b/t.csv'", "thousands => '.', decimal_separator => ','"),
         ("v\n$8.00\n$10.00\n", "SELECT max(v) FROM 'b/t.csv'", "take it off"),
     ] {

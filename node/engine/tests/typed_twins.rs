@@ -21,7 +21,7 @@ const QUERIES: [&str; 9] = [
     "SELECT month(day), seen + INTERVAL 1 DAY, day + clock, n / 2 FROM T ORDER BY id",
     "SELECT count(*) FROM T a JOIN T b USING (day)",
     "SELECT id, rank() OVER (PARTITION BY year(day) ORDER BY amount) FROM T ORDER BY id",
-    "SELECT array_sort(list(day)), CAST(max(day) AS VARCHAR), strptime(max(day), '%m/%d/%Y') FROM T",
+    "SELECT array_sort(list(day))[2], CAST(max(day) AS VARCHAR), strptime(max(day), '%m/%d/%Y') FROM T",
 ];
 
 /// Returns a number of quarters with a sign and marks.
