@@ -11,7 +11,8 @@ use arrow::datatypes::Int64Type;
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::{provider_as_source, source_as_provider};
-use datafusion::functions_aggregate::expr_fn::{min, sum};
+use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::expr_rewriter::unnormalize_cols;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, ident};
 use shoal_arrow::answer_reader::read_frames;
 use shoal_arrow::error::planning_error;
@@ -76,7 +77,7 @@ fn counting_plan(
             && scanned.is_opened_from(table)
             && scanned.ignores_errors()
         {
-            let matching = scanned.match_files(&*context.state, &scan.filters)?;
+            let matching = scanned.match_files(&*context.state, &unnormalize_cols(scan.filters.iter().cloned()))?;
             wanted.resize(matching.len(), false);
             wanted.iter_mut().zip(matching).for_each(|(is_wanted, matches)| *is_wanted |= matches);
             counts = Some(scanned.reject_counts(&wanted)?);
@@ -84,7 +85,9 @@ fn counting_plan(
         Ok(TreeNodeRecursion::Continue)
     })?;
     let Some(counts) = counts else { return Ok(None) };
-    let totals = [sum(ident(RejectOutput::KEPT)), sum(ident(RejectOutput::SKIPPED)), min(ident(RejectOutput::CAUSE))];
+    let total = |function: &str, column: &str| context.state.udaf(function).map(|it| it.call(vec![ident(column)]));
+    let totals =
+        [total("sum", RejectOutput::KEPT)?, total("sum", RejectOutput::SKIPPED)?, total("min", RejectOutput::CAUSE)?];
     let scan = LogicalPlanBuilder::scan("skipped_rows", provider_as_source(Arc::new(counts)), None)?;
     scan.aggregate(Vec::<Expr>::new(), totals)?.build().map(Some)
 }

@@ -110,3 +110,17 @@ async fn copy_keeps_empty_strings_if_null_has_another_text() {
     mesh.lines("COPY s.t (n) FROM 'b/one.csv' (HEADER false)").await;
     assert_eq!(mesh.lines("SELECT count(*), sum(n) FROM s.t WHERE id IS NULL").await, ["4,12"]);
 }
+
+#[tokio::test]
+async fn an_insert_refuses_a_first_line_of_text_that_names_no_column() {
+    let mesh = Mesh::new(1);
+    mesh.put("b/bare.csv", "ann,Oslo\nbob,Lima\n");
+    mesh.put("b/named.csv", "name,town\ncy,Rome\n");
+    mesh.lines("CREATE TABLE s.t (name VARCHAR, city VARCHAR)").await;
+    let Err(error) = mesh.sql("INSERT INTO s.t FROM 'b/bare.csv'").await else { panic!() };
+    assert!(error.hint().contains("header => false"), "{error:?}");
+    mesh.lines("INSERT INTO s.t FROM read_csv('b/bare.csv', header => false)").await;
+    mesh.lines("INSERT INTO s.t FROM 'b/named.csv'").await;
+    mesh.lines("INSERT INTO s.t (city) SELECT town FROM 'b/named.csv'").await;
+    assert_eq!(mesh.lines("SELECT count(*) FROM s.t").await, ["4"]);
+}

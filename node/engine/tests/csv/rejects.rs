@@ -88,3 +88,14 @@ async fn only_files_that_are_read_count_and_skipping_all_their_rows_is_an_error(
     assert!(what.contains("every row (2)"), "{what}");
     assert_eq!(mesh.lines(&format!("SELECT record {} ORDER BY line", query_in(&hint))).await, ["x", "y"]);
 }
+
+#[tokio::test]
+async fn a_copy_that_skips_rows_rounds_no_decimal() {
+    let mesh = Mesh::new(1);
+    mesh.put("b/large.csv", "n\n1.5\n123456\n");
+    mesh.put("b/fine.csv", "n\n2.55\n");
+    mesh.lines("CREATE TABLE s.t (n DECIMAL(5, 1))").await;
+    assert!(answer(&mesh, "COPY s.t FROM 'b/large.csv' (IGNORE_ERRORS)").await.1.starts_with("skipped 1 of 2 rows"));
+    assert!(mesh.sql("COPY s.t FROM 'b/fine.csv' (IGNORE_ERRORS)").await.is_err());
+    assert_eq!(mesh.lines("FROM s.t").await, ["1.5"]);
+}

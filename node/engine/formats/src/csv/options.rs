@@ -30,6 +30,8 @@ pub struct CsvOptions {
     pub empty_text_columns: Vec<String>,
     /// Column names that replace those in the files.
     pub names: Vec<String>,
+    /// Texts that are no likely names. A header that has one is not presumed.
+    pub doubted_names: Vec<String>,
     /// Column types, by their SQL names.
     pub types: Vec<(ColumnRef, String)>,
     /// Turns type inference off.

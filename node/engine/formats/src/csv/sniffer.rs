@@ -108,7 +108,8 @@ impl SniffedHeader {
             // Names are often given because a file has none.
             let is_given = |name: &String| told.names.iter().any(|given| given.eq_ignore_ascii_case(name));
             let is_renamed = is_presumed && !told.names.is_empty() && !names.iter().any(is_given);
-            if first == FirstRecord::Ambiguous || is_renamed {
+            let is_doubted = is_presumed && names.iter().any(|name| told.doubted_names.contains(name));
+            if first == FirstRecord::Ambiguous || is_renamed || is_doubted {
                 doubt.get_or_insert_with(|| SniffError {
                     what: format!("the first line may be a header or a row: {}", shorten_value(&names.join(", "))),
                     hint: "say which: read_csv('…', header => true) or read_csv('…', header => false)".into(),

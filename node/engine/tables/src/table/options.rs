@@ -128,6 +128,11 @@ impl ReadOptions {
         self.has_real_types
     }
 
+    /// Refuses a CSV file whose first line has one of these names, unless the file or an option shows it to be a header.
+    pub fn doubt_header(&mut self, names: Vec<String>) {
+        self.csv.doubted_names = names;
+    }
+
     /// Whether records that do not fit are skipped.
     pub fn ignores_errors(&self) -> bool {
         self.csv.drops || self.lists_rejects
