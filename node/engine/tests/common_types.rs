@@ -19,6 +19,8 @@ async fn a_view_of_an_earlier_release_keeps_its_types_and_its_state() {
     mesh.change("live/old", |view| {
         view.definition.planner_version = PlannerVersion::FractionalRanks;
         (view.definition.schema, view.definition.columns) = (typed.schema, typed.columns);
+        // It has the types of the state.
+        view.definition.engine = typed.engine;
     });
 
     mesh.append("live/s", r#"{"n": 9, "price": 1.5}"#.into()).await;
@@ -74,7 +76,7 @@ async fn error_fails_a_write_with_its_message_and_is_not_retried() {
         "DELETE FROM s.t WHERE i < 2 OR error('bad ' || i)",
     ] {
         let error = mesh.sql(sql).await.err().unwrap_or_else(|| panic!("{sql}"));
-        assert_eq!(error.code(), Some(ErrorCode::TaskFailed), "{sql}: {error}");
+        assert_eq!(error.code(), Some(ErrorCode::Raised), "{sql}: {error}");
         assert!(error.to_string().starts_with("bad 2") && error.class() != ErrorClass::Retry, "{sql}: {error}");
     }
     mesh.lines("UPDATE s.t SET i = if(i = 2, error('unchanged row'), i + 10) WHERE i < 2").await;
