@@ -66,6 +66,6 @@ impl ScalarUDFImpl for Raise {
             return Ok(ColumnarValue::Array(ScalarValue::Null.to_array_of_size(call.number_rows)?));
         };
         let message: String = message.chars().take(MESSAGE_CHARS_MAX).collect();
-        Err(external(Error::invalid(message, "the statement has called error(…)").with_code(ErrorCode::TaskFailed)))
+        Err(external(Error::invalid(message, "the statement has called error(…)").with_code(ErrorCode::Raised)))
     }
 }
