@@ -31,7 +31,7 @@ SELECT round(2.01 / 2, 2), (2.01 / 2)::numeric(5, 2), trunc(0.58 / 2, 2), round(
 SELECT weight::numeric, weight::numeric::text, weight::real::numeric || '', round((weight / 3)::numeric, 12), concat(1.50) FROM museum.works ORDER BY id
 SELECT round(avg(id), 2), percentile_cont(0.125) WITHIN GROUP (ORDER BY price), mode() WITHIN GROUP (ORDER BY id % 2), sum(bought::date - DATE '2026-01-01') / 5 FROM museum.works
 SELECT CASE WHEN id > 1 THEN id ELSE '10' END, id + '1', price * '1.5', coalesce(is_shown, 'f'), price ISNULL, (title, price) IS NULL, (title, price) IS NOT NULL FROM museum.works ORDER BY 1
-SELECT round(2.5::float8), (-3.5)::real::int, round(2500 / 1e3)::int, round(extract(epoch FROM INTERVAL '150 seconds') / 60)::int, 16777216::real + 1, 0.1::real * 0.1::real, 1e3, 'NaN'::float8 / 2
+SELECT 2.5::int, round(abs(-2.5))::int, round(2.5::float8), (-3.5)::real::int, round(2500 / 1e3)::int, round(extract(epoch FROM INTERVAL '150 seconds') / 60)::int, 16777216::real + 1, 0.1::real * 0.1::real, 1e3, 'NaN'::float8 / 2
 SELECT id FROM museum.works WHERE weight <> 2 AND 1 / (weight - 2) < 0 AND ln(2 - weight) > 0
 SELECT (SELECT sum(x) / 2 FROM (VALUES (1), (2)) t (x)), (SELECT sum(x) / 2 FROM generate_series(1, 2) x), (SELECT sum(x) / 2 FROM unnest(ARRAY[1, 2]) x), (SELECT sum(x) / 2 FROM (SELECT generate_series(1, 2) AS x) t)
 WITH v (x) AS (VALUES (9007199254740993), (9007199254740993)) SELECT avg(x)::bigint FROM v

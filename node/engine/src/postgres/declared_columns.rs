@@ -56,7 +56,7 @@ impl Inputs {
             && let Some(to) = self.0.iter().find_map(|input| target.get_type(input.schema()).ok())
             && !matches!(value, Expr::Placeholder(_))
         {
-            *value = with_all_digits(std::mem::take(value), &to, Some(name.to_string()))?;
+            *value = with_all_digits(std::mem::take(value), &to, Some(name.to_string()));
             return Ok(Transformed::yes(expr));
         }
         let (uuids, others): (Vec<_>, Vec<_>) = compared(&mut expr)

@@ -28,9 +28,9 @@ const ALL_DIGITS: Kernel = Kernel {
 
 pub(super) const KERNELS: [Kernel; 1] = [ALL_DIGITS];
 
-/// Whether a table's column is declared as `numeric` without a precision.
+/// Whether a table's column is declared as `numeric` without a precision, and is no array.
 pub(crate) fn never_rounds(field: &Field) -> bool {
-    DeclaredType::of_field(field) == Some(DeclaredType::Numeric)
+    field.data_type().is_decimal() && DeclaredType::of_field(field) == Some(DeclaredType::Numeric)
 }
 
 /// Fails if a value has more decimal places than a column of the type `to` holds.
@@ -39,8 +39,9 @@ pub(crate) fn check_stored_digits(values: &ArrayRef, to: &DataType, column: &str
 }
 
 /// Returns an expression that fails where `value` has more decimal places than the type `to` holds.
-pub(super) fn with_all_digits(value: Expr, to: &DataType, column: Option<String>) -> DfResult<Expr> {
-    Ok(ALL_DIGITS.call([value, lit(ScalarValue::try_from(to)?), lit(ScalarValue::Utf8(column))]))
+pub(super) fn with_all_digits(value: Expr, to: &DataType, column: Option<String>) -> Expr {
+    let typed_null = ScalarValue::try_from(to).unwrap_or(ScalarValue::Null);
+    ALL_DIGITS.call([value, lit(typed_null), lit(ScalarValue::Utf8(column))])
 }
 
 fn check_digits(values: &ArrayRef, to: &DataType, column: Option<&str>) -> DfResult<()> {

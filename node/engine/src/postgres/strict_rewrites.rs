@@ -10,9 +10,10 @@ use std::sync::Arc;
 
 use arrow::array::AsArray;
 use arrow::datatypes::{DataType, Int64Type};
-use datafusion::common::{Result as DfResult, ScalarValue};
+use datafusion::common::ScalarValue;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, cast, lit};
+use shoal_arrow::walk::Walk;
 use shoal_sql::postgres::{BARE_NUMERIC, FLOAT_NUMERIC, StrictRewrite};
 
 use super::declared_values::{JSON, JSONB};
@@ -36,19 +37,19 @@ pub(super) const SUBSCRIPT: Kernel = Kernel {
     },
 };
 
-pub(super) fn plan(rewrite: StrictRewrite, expr: Expr, type_of: TypeOf<'_>) -> DfResult<Expr> {
+pub(super) fn plan(rewrite: StrictRewrite, expr: Expr, type_of: TypeOf<'_>) -> Expr {
     use StrictRewrite::*;
-    Ok(match (rewrite, expr) {
+    match (rewrite, expr) {
         (Checked, expr) => checked(expr, type_of),
         (Lossless | BeforeRounding, Expr::Cast(given)) if *given.field.data_type() == BARE_NUMERIC => {
             let is_float = matches!(&*given.expr, Expr::ScalarFunction(call) if call.name() == DIGITS);
             let from = type_of(&given.expr);
             // A quotient has no last digit, and PostgreSQL's is no longer than this.
             if rewrite == BeforeRounding || shoal_optimizer::is_quotient(&from) {
-                return Ok(cast(*given.expr, FLOAT_NUMERIC));
+                return cast(*given.expr, FLOAT_NUMERIC);
             }
             let to = if is_float || from.is_decimal() { FLOAT_NUMERIC } else { BARE_NUMERIC };
-            cast(with_all_digits(*given.expr, &to, None)?, to)
+            cast(with_all_digits(*given.expr, &to, None), to)
         }
         (Json, text) => JSON.call([text]),
         (Jsonb, text) => JSONB.call([text]),
@@ -60,7 +61,7 @@ pub(super) fn plan(rewrite: StrictRewrite, expr: Expr, type_of: TypeOf<'_>) -> D
             _ => number,
         },
         (Lossless | BeforeRounding | Integer | Averaged | Extracted, expr) => expr,
-    })
+    }
 }
 
 fn checked(expr: Expr, type_of: TypeOf<'_>) -> Expr {
@@ -73,7 +74,7 @@ fn checked(expr: Expr, type_of: TypeOf<'_>) -> Expr {
                 None => Expr::BinaryExpr(both),
             }
         }
-        Expr::Cast(mut given) if given.field.data_type().is_integer() && type_of(&given.expr).is_floating() => {
+        Expr::Cast(mut given) if given.field.data_type().is_integer() && is_true_float(&given.expr, type_of) => {
             *given.expr = ROUND.call([take(&mut *given.expr)]);
             Expr::Cast(given)
         }
@@ -88,7 +89,7 @@ fn checked_call(mut call: ScalarFunction, type_of: TypeOf<'_>) -> Expr {
     let is_float = || type_of(&Expr::ScalarFunction(call.clone())).is_floating();
     let is_float_power = function.name() == "power" && are_numbers && is_float();
     match (function.name(), &mut call.args[..]) {
-        ("round", [value]) if type_of(value).is_floating() => return ROUND.call([take(value)]),
+        ("round", [value]) if is_true_float(value, type_of) => return ROUND.call([take(value)]),
         (_, [base, exponent]) if is_float_power => {
             return POWER.call([base, exponent].map(|number| cast(take(number), DataType::Float64)));
         }
@@ -113,6 +114,17 @@ fn checked_list(list: Expr, type_of: TypeOf<'_>) -> Expr {
         Expr::ScalarFunction(call) if call.name() == "array_element" => checked_call(call, type_of),
         other => other,
     }
+}
+
+/// Whether PostgreSQL has a float too. A constant that is made of literals such as `2.5` is a `numeric` there.
+fn is_true_float(number: &Expr, type_of: TypeOf<'_>) -> bool {
+    let has = |is_it: fn(&Expr) -> bool| number.exists(|part| Ok(is_it(part))).unwrap_or(false);
+    let is_numeric_constant = has(|part| matches!(part, Expr::Literal(ScalarValue::Float64(_), _)))
+        && !has(|part| match part {
+            Expr::Cast(given) => given.field.data_type().is_floating(),
+            _ => matches!(part, Expr::Column(_) | Expr::OuterReferenceColumn(..) | Expr::ScalarSubquery(_)),
+        });
+    type_of(number).is_floating() && !is_numeric_constant
 }
 
 fn as_float(number: Expr, type_of: TypeOf<'_>) -> Expr {

@@ -17,6 +17,7 @@ use shoal_optimizer::UTC;
 use shoal_sql::postgres::{BARE_NUMERIC, ColumnType, StrictRewrite, TypedRewrite, is_bare_numeric};
 use shoal_tables::json::documents;
 
+use super::lost_digits::with_all_digits;
 use super::numerics::{WHOLE_NUMERIC, approximate, average, cast_to_numeric, product, quotient, rounded};
 use super::text_input::{respell_time, type_literals, type_operand};
 use super::{functions, output_text, strict_rewrites};
@@ -31,7 +32,7 @@ impl ExprPlanner for TypedRewritePlanner {
     fn plan_binary_op(&self, marked: RawBinaryExpr, schema: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
         if let Some(rewrite) = StrictRewrite::of_operator(&marked.op) {
             let type_of = |expr: &Expr| expr.get_type(schema).unwrap_or(DataType::Null);
-            return strict_rewrites::plan(rewrite, marked.left, &type_of).map(PlannerResult::Planned);
+            return Ok(PlannerResult::Planned(strict_rewrites::plan(rewrite, marked.left, &type_of)));
         }
         Ok(match TypedRewrite::of_operator(&marked.op) {
             Some(rewrite) => PlannerResult::Planned(plan(rewrite, marked.left, schema)),
@@ -155,6 +156,9 @@ fn plan(rewrite: TypedRewrite, expr: Expr, schema: &DFSchema) -> Expr {
             if let Some(text) = call.args.first_mut().filter(|value| type_of(value).is_string()) {
                 let read = |function| functions::named(function).call(vec![text.clone()]);
                 match to {
+                    DataType::List(ref item) if *item.data_type() == BARE_NUMERIC => {
+                        *text = with_all_digits(read("pg_array_as_json"), &to, None);
+                    }
                     DataType::List(_) => *text = read("pg_array_as_json"),
                     _ if output_text::is_bytes(&to) => *text = decode(read("pg_bytes_as_hex"), lit("hex")),
                     _ if to.is_temporal() => respell_time(text, &to),

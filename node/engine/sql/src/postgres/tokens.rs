@@ -40,6 +40,11 @@ fn with_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         {
             out.push(TokenWithSpan::new(Token::make_keyword("IS"), next.span));
             next.token = Token::make_keyword("NULL");
+        } else if matches!(&next.token, Token::Word(word) if word.quote_style.is_none() && word.value.starts_with('#'))
+            && matches!(out.last().map(|it| &it.token), Some(Token::Number(..) | Token::RParen))
+        {
+            // In `5#3` this is no alias, but an operator, which the parser refuses.
+            next.token = Token::Sharp;
         } else if let Token::SingleQuotedString(_) | Token::Placeholder(_) = next.token {
             let before = out.iter_mut().map(|it| &mut it.token).rfind(|it| !matches!(it, Token::Whitespace(_)));
             before
