@@ -49,6 +49,7 @@ async fn a_typed_column_is_no_text_unless_it_is_cast() {
         "split_part(clock, ':', 1)",
         "day || ' ' || clock",
         "concat(day, '!')",
+        "format('{}', day)",
         "day LIKE '02/%'",
         "regexp_matches(day, '^0')",
         "string_agg(day, ',')",
@@ -68,6 +69,7 @@ async fn a_typed_column_is_no_text_unless_it_is_cast() {
             "2025-02-21T00:00:00,2025-02-21",
         ),
         ("SELECT left(day, 2) FROM read_csv('b/t.csv', types => {'day': 'VARCHAR'}) WHERE id = 1", "02"),
+        ("SELECT max(strptime(clock, '%H:%M')) FROM 'b/t.csv'", "1900-01-01T13:00:00"),
         ("SELECT max(n) FROM read_csv('b/t.csv', all_varchar => true)", "NA"),
         ("SELECT max(day) || '' FROM read_csv('b/t.csv', real_types => true)", "2025-02-21"),
     ] {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, Int64Array, StringArray, StringBuilder};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, TimeUnit};
+use arrow::datatypes::{DataType, Time64MicrosecondType, TimeUnit, TimestampMicrosecondType};
 use datafusion::common::{Result as DfResult, exec_err, plan_err};
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use pattern::TimePattern;
@@ -52,6 +52,7 @@ fn text_and_formats(types: &[DataType]) -> DfResult<Vec<DataType>> {
     let first = match types.first().map(value_type) {
         // A column of a file may have been read as times already.
         Some(time @ (DataType::Date32 | DataType::Date64 | DataType::Timestamp(..))) => Some(time.clone()),
+        Some(DataType::Time64(_)) => Some(DataType::Time64(TimeUnit::Microsecond)),
         Some(text) if is_text(text) || text.is_integer() => Some(DataType::Utf8),
         _ => None,
     };
@@ -135,6 +136,11 @@ impl<'a> Formats<'a> {
 
 /// Reads each text by the first format that fits it.
 fn read(args: &[ArrayRef], to: &DataType, compile: Compile, is_try: bool) -> DfResult<ArrayRef> {
+    if let Some(clocks) = args[0].as_primitive_opt::<Time64MicrosecondType>() {
+        // A format without a date gives 1 January 1900.
+        const FIRST_DAY_US: i64 = -2_208_988_800_000_000;
+        return Ok(cast(&clocks.unary::<_, TimestampMicrosecondType>(|clock| FIRST_DAY_US + clock), to)?);
+    }
     let Some(texts) = args[0].as_string_opt::<i32>() else { return Ok(cast(&args[0], to)?) };
     let timestamp = if *to == DataType::Date32 { &TIMESTAMP } else { to };
     let clock = TimestampClock::of(timestamp)?;

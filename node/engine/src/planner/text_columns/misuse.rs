@@ -189,7 +189,8 @@ fn check_call(call: &ScalarFunction, scope: &OriginScope) -> DfResult<()> {
             with_text[at] = Arc::new(Field::new("text", DataType::Utf8View, true));
             fields_with_udf(&with_text, call.func.as_ref()).is_ok()
         };
-        if wanted_type.map_or_else(takes_text, |of| of.is_string() && !parses && !takes_values) {
+        let is_printed = matches!(name, "format" | "printf") && given[at].data_type().is_temporal();
+        if is_printed || wanted_type.map_or_else(takes_text, |of| of.is_string() && !parses && !takes_values) {
             use_as_text(arg, scope)?;
         }
     }
