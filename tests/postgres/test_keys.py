@@ -44,6 +44,8 @@ def test_sqlalchemy_creates_and_uses_its_models(mesh: Server) -> None:
         session.add(Author(mail="b"))
         with pytest.raises(sqlalchemy.exc.IntegrityError):
             session.commit()
+    keys = sqlalchemy.inspect(engine).get_foreign_keys("books")
+    assert [(key["referred_table"], key["constrained_columns"]) for key in keys] == [("authors", ["author_id"])]
     Base.metadata.drop_all(engine)
     engine.dispose()
 

@@ -135,6 +135,10 @@ impl Mesh {
         self.objects.files.lock().unwrap().insert(name.into(), manifest);
     }
 
+    pub(super) fn lose(&self, name: &str) {
+        self.objects.files.lock().unwrap().remove(name);
+    }
+
     /// Makes a later call to the store take effect and report a timeout.
     pub(super) fn fail_after(&self, calls: usize) {
         self.objects.fail_after(calls);

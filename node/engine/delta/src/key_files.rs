@@ -29,15 +29,16 @@ impl DeltaLog {
         Ok(links.iter().filter(|link| !last_part(link).starts_with('.')).map(target).collect())
     }
 
-    /// Lists the links and sequences.
-    pub async fn key_files(&self) -> Result<Vec<StoredFile>> {
-        self.store.list(&self.name_of(KEYS_FOLDER), None).await
+    /// Lists the files of the sequences, and optionally the links.
+    pub async fn key_files(&self, with_links: bool) -> Result<Vec<StoredFile>> {
+        let folder = if with_links { KEYS_FOLDER.to_owned() } else { format!("{KEYS_FOLDER}/sequences") };
+        self.store.list(&self.name_of(&folder), None).await
     }
 
-    /// Reserves `count` numbers of a sequence, and returns the first. A sequence without a file begins at `start`.
+    /// Reserves `count` numbers of a sequence, and returns the first. It is at least `least`.
     ///
     /// Each reservation creates the file of the next generation, which holds the next free number.
-    pub async fn reserve_numbers(&self, sequence: &str, start: i64, count: i64) -> Result<i64> {
+    pub async fn reserve_numbers(&self, sequence: &str, least: i64, count: i64) -> Result<i64> {
         let folder = self.name_of(&format!("{KEYS_FOLDER}/sequences/{sequence}"));
         let generations = async || {
             let files = self.store.list(&folder, None).await?.into_iter();
@@ -47,13 +48,14 @@ impl DeltaLog {
         // Each round that fails is another writer's success, so the rounds need no limit.
         loop {
             let (generation, first) = match generations().await?.last() {
-                None => (0, start),
+                None => (0, least),
                 Some((generation, file)) => match self.store.read(file).await {
                     Ok(text) => (generation + 1, serde_json::from_slice(&text).map_err(|error| self.damaged(error))?),
                     Err(_) if self.store.find(&file.file.name).await?.is_none() => continue,
                     Err(error) => return Err(error),
                 },
             };
+            let first = least.max(first);
             let exhausted = || Error::invalid("an identity column has no more numbers", "nothing was changed");
             let next = first.checked_add(count).ok_or_else(exhausted)?;
             if !self.store.create(&format!("{folder}/{generation:020}"), format!("{next}\n").into()).await? {

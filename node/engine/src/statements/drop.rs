@@ -101,7 +101,7 @@ pub(super) async fn drop_table(catalog: &Catalog<'_>, table: &CatalogTable, id: 
         log.drop_to_trash(snapshot, id, retain_ms).await?;
         remind_of_purge(catalog, log.folder(), retain_ms).await;
     }
-    delete_key_files(catalog, log.folder(), &snapshot.metadata).await;
+    delete_key_files(catalog, log.folder(), &snapshot.metadata, retain_ms > 0).await;
     Ok(())
 }
 

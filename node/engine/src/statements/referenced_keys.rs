@@ -103,11 +103,11 @@ pub(super) async fn link_name(catalog: &Catalog<'_>, (from, table): (&str, &Tabl
     Ok(())
 }
 
-/// Deletes the links and sequences of a table that has left its folder. Those that stay do no harm.
-pub(super) async fn delete_key_files(catalog: &Catalog<'_>, folder: &str, table: &TableMetadata) {
+/// Deletes the sequences of a table that has left its folder, and its links unless it `may_return`.
+pub(super) async fn delete_key_files(catalog: &Catalog<'_>, folder: &str, table: &TableMetadata, may_return: bool) {
     let deleted = async {
         if table.has_keys() || !table.identity_columns()?.is_empty() {
-            for file in catalog.stored_log(folder)?.key_files().await? {
+            for file in catalog.stored_log(folder)?.key_files(!may_return).await? {
                 catalog.store()?.remove(&file).await?;
             }
         }

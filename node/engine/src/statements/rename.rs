@@ -51,7 +51,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, rename: &Rename) -> Res
         CatalogEntry::Table(table) => {
             check_unused(catalog, from).await?;
             let version = table.log.rename(&table.snapshot, &catalog.log(&to.folder)?, &request.id, None).await?;
-            delete_key_files(catalog, &from.folder, &table.snapshot.metadata).await;
+            delete_key_files(catalog, &from.folder, &table.snapshot.metadata, false).await;
             return target.summary(Some(version));
         }
         CatalogEntry::View(view, file) if is_private => {

@@ -34,7 +34,6 @@ pub(super) async fn plan(request: &StatementRequest<'_>, id: Option<&str>) -> Re
     }
     catalog.forget(&name.folder);
     let snapshot = catalog.table(name).await?.snapshot;
-    Box::pin(super::referenced_keys::link_name(catalog, (&name.folder, &snapshot.metadata), &name.folder)).await?;
     let counts = RowCounts { inserted: rows_in(&snapshot.files), ..RowCounts::default() };
     request.answer(&change_summary(&name.shown, Some(snapshot.version), counts)?)
 }

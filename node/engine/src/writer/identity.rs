@@ -21,7 +21,7 @@ pub(crate) struct NumberedColumn {
     /// Its position in the table.
     at: usize,
     sequence: String,
-    /// The first number, if the table's folder has no file of the sequence.
+    /// The least number that a new row may get.
     start: i64,
     is_always: bool,
 }
