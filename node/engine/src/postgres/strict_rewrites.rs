@@ -116,7 +116,7 @@ fn checked_list(list: Expr, type_of: TypeOf<'_>) -> Expr {
     }
 }
 
-/// Whether PostgreSQL has a float too. A constant that is made of literals such as `2.5` is a `numeric` there.
+/// Whether PostgreSQL has a float too. It has a `numeric` for a quotient of decimals, and for literals such as `2.5`.
 fn is_true_float(number: &Expr, type_of: TypeOf<'_>) -> bool {
     let has = |is_it: fn(&Expr) -> bool| number.exists(|part| Ok(is_it(part))).unwrap_or(false);
     let is_numeric_constant = has(|part| matches!(part, Expr::Literal(ScalarValue::Float64(_), _)))
@@ -124,7 +124,8 @@ fn is_true_float(number: &Expr, type_of: TypeOf<'_>) -> bool {
             Expr::Cast(given) => given.field.data_type().is_floating(),
             _ => matches!(part, Expr::Column(_) | Expr::OuterReferenceColumn(..) | Expr::ScalarSubquery(_)),
         });
-    type_of(number).is_floating() && !is_numeric_constant
+    let is_of_decimals = matches!(number, Expr::ScalarFunction(call) if call.name() == "quotient");
+    type_of(number).is_floating() && !is_numeric_constant && !is_of_decimals
 }
 
 fn as_float(number: Expr, type_of: TypeOf<'_>) -> Expr {
