@@ -29,6 +29,9 @@ const MESH_WITH_ACTORS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests
 /// Version 0.6.0: the files of tables whose text columns have stored formats.
 const TABLES_WITH_FORMATS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/formats-0.6.0.tar.gz");
 
+/// Version 0.6.0: one peer, whose materialized views join a source with such tables.
+const VIEWS_WITH_FORMATS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/views-0.6.0.tar.gz");
+
 /// The secret of the archived meshes, and of no other test's.
 const SECRET: &str = "a secret that only the tests know";
 
@@ -181,4 +184,33 @@ fn a_sink_converts_a_table_with_stored_formats_and_a_view_follows_it() {
     csv("CREATE SOURCE s.new (id BIGINT, day DATE, kg DOUBLE); INSERT INTO s.new VALUES (4, '2026-02-03', 2.375); \
          CREATE SINK s.copy FROM s.new WITH (connector = 'delta', table = 's/orders', interval = '1 second')");
     wait("the sink's row", || (csv("FROM s.total") == "last,kg\n2026-02-03,1255.375\n").then_some(()));
+
+    // A view does not round the values of a column that has been widened.
+    csv("CREATE MATERIALIZED VIEW s.counts AS SELECT n FROM s.new JOIN s.orders USING (id)");
+    csv("INSERT WITH SCHEMA EVOLUTION INTO s.orders SELECT 5 AS id, 2.5::DOUBLE AS n");
+    assert!(peer.fails(1, &["sql", "FROM s.counts"]).contains("has other columns now"));
+}
+
+#[test]
+fn a_view_of_an_earlier_release_keeps_the_text_of_a_stored_format_or_is_refused() {
+    let mesh = start_peers(unpack(VIEWS_WITH_FORMATS), "", &["peer-1"], SECRET, &[]);
+    let peer = &mesh.peers[0];
+    let csv = |query: &str| peer.ok(&["sql", "--format", "csv", query]);
+    let rows = |view: &str| csv(&format!("FROM s.{view} ORDER BY ALL")).lines().skip(1).collect::<Vec<_>>().join(" ");
+    csv("INSERT INTO s.meals VALUES (3, 30)");
+    for view in ["joined", "of_file", "renamed"] {
+        assert_eq!(rows(view), "10,31.01.2026 20,15.02.2025 30,01.03.2024", "{view}");
+    }
+    assert_eq!(rows("cut"), "10,31 20,15 30,01");
+    assert_eq!(rows("weighed"), "0,0.5 1,1260.75");
+
+    // A column that a view has under its own name is not converted.
+    csv("UPDATE s.pets SET kg = 2 WHERE id = 2; UPDATE s.others SET kg = 2 WHERE id = 2");
+    csv("INSERT INTO s.meals VALUES (2, 1)");
+    assert_eq!(rows("grouped"), "01.03.2024,30 15.02.2025,21 31.01.2026,10");
+    assert_eq!(rows("weighed"), "0,2.5 1,1260.75");
+    for (view, cause) in [("cut", "is read as DATE"), ("renamed", "has other columns now")] {
+        let error = peer.fails(1, &["sql", &format!("FROM s.{view}")]);
+        assert!(error.contains(cause), "{view}: {error}");
+    }
 }

@@ -39,7 +39,7 @@ pub(crate) use self::blocks::{RowsWriter, concat, intake, intake_file, intake_wh
 pub(crate) use self::changes::{KnownRows, clean, intake_changes, key_columns, send_deletions};
 pub(crate) use self::clocks::view_clocks;
 pub(crate) use self::define::define_view;
-pub(crate) use self::facts::{LiveFacts, columns_of, set_columns};
+pub(crate) use self::facts::{LiveFacts, columns_of, keeps_spellings, set_columns};
 pub(crate) use self::key_index::{KeyIndexCache, last_changes};
 pub(crate) use self::provider::{LiveRows, expand};
 pub(crate) use self::rows::plan_rows;

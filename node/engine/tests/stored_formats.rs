@@ -58,6 +58,8 @@ async fn the_first_write_converts_a_table_and_old_versions_stay_readable() {
             assert_eq!(mesh.lines(&SUMMARY.replace(" T ", &format!(" {version} "))).await, SUMMED, "{write}");
         }
         assert_eq!(mesh.lines("SELECT sum(kg) FROM s.orders").await, [total], "{write}");
+        let error = mesh.sql("SELECT left(kg, 1) FROM s.orders").await.err().unwrap();
+        assert!(error.to_string().contains("read as DOUBLE"), "{write}: {error}");
     }
 }
 

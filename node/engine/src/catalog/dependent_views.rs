@@ -8,6 +8,7 @@ use shoal_sql::{Parameters, tables_read_by};
 use shoal_types::{Error, Live, Result, is_remote_url};
 
 use super::{Catalog, ViewDefinition};
+use crate::live::keeps_spellings;
 
 /// The folders that are asked for a view at the same time.
 const PROBES_AT_ONCE: usize = 64;
@@ -44,6 +45,15 @@ impl Catalog<'_> {
     /// Returns a materialized view that reads the table in a folder, or a sink that writes it.
     pub(crate) async fn stream_using(&self, folder: &str) -> Result<Option<(String, Arc<Live>)>> {
         Ok(self.streams().await?.into_iter().find(|(_, live)| uses(live, folder)))
+    }
+
+    /// Returns the names of the text columns of each view of an earlier release that joins a stream with this table.
+    pub(crate) async fn texts_of_earlier_views(&self, folder: &str) -> Result<BTreeSet<String>> {
+        let streams = self.streams().await?;
+        let readers = streams.iter().filter(|(_, live)| uses(live, folder)).map(|(_, live)| &live.definition);
+        let views = readers.filter(|view| keeps_spellings(view) && !view.inputs.is_empty());
+        let texts = views.flat_map(|view| &view.columns).filter(|(_, sql_type)| sql_type == "VARCHAR");
+        Ok(texts.map(|(name, _)| name.clone()).collect())
     }
 
     /// Returns the live names of the schemas that the caller can read.

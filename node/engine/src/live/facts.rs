@@ -9,7 +9,7 @@ use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{Session, SessionSettings, ViewBody};
 use shoal_tables::intake::RecordRules;
-use shoal_types::{Error, LiveDefinition, Mark, QuerySource, Result, ViewMode};
+use shoal_types::{Error, LiveDefinition, LiveKind, Mark, PlannerVersion, QuerySource, Result, ViewMode};
 
 use super::HIDDEN_COLUMNS;
 use super::changes::Lookup;
@@ -231,4 +231,9 @@ pub(super) fn is_hidden_in(definition: &LiveDefinition, column: &str) -> bool {
 
 pub(super) fn names_and_types(fields: &Fields) -> Vec<(String, String)> {
     fields.iter().map(|field| (field.name().clone(), sql_type_name(field.data_type()))).collect()
+}
+
+/// Whether a view was created when dates and numbers in local spellings were read as text.
+pub(crate) fn keeps_spellings(definition: &LiveDefinition) -> bool {
+    definition.kind == LiveKind::View && definition.planner_version < PlannerVersion::CommonTypes
 }

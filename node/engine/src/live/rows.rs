@@ -9,21 +9,23 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit, when};
 use futures::future::{BoxFuture, FutureExt};
 use shoal_arrow::error::{external, planning_error};
+use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{APPEND_COLUMN, AT_COLUMN, TableName};
 use shoal_tables::table::IpcStreamFile;
-use shoal_types::{Error, PlannerVersion, Result, ViewMode};
+use shoal_types::{Error, Result, ViewMode};
 
 use super::blocks::TIME;
 use super::changes::ChangeLog;
 use super::clocks::{raise_uncommitted, raise_watermark};
 use super::columns::{all_columns, column_named, conform, filter, project, stored_fields, union_all};
-use super::facts::{LiveFacts, columns_of, logged_columns, names_and_types, stores_watermarks};
+use super::facts::{LiveFacts, columns_of, keeps_spellings, logged_columns, names_and_types, stores_watermarks};
 use super::keep::{FollowedInputs, KeptQuery, StatefulQuery, with_watermark};
 use super::provider::{APPEND, LiveRows, WATERMARK, WEIGHT, expand};
 use super::snapshot::{LiveSnapshot, RECREATE, WantedRows};
 use super::{HIDDEN_COLUMNS, WATERMARK_COLUMN};
 use crate::front_end::ParsedQuery;
 use crate::planner::TableOpener;
+use crate::statements::lossless::is_lossless;
 
 /// Plans the rows that a snapshot stands for. The session has no tables before and after.
 pub(crate) fn plan_rows<'a>(
@@ -36,7 +38,17 @@ pub(crate) fn plan_rows<'a>(
         let mut query = None;
         if let Some(read) = &snapshot.query {
             let parsed = facts.query(&snapshot.definition)?;
-            let plan = opener.plan_apart(session, parsed.as_ref(), &read.tables, &read.live).await?;
+            let mut with_texts = None;
+            if keeps_spellings(&snapshot.definition) && !read.tables.is_empty() {
+                let mut tables = read.tables.clone();
+                tables.iter_mut().for_each(|table| table.reference.options.keeps_spellings = true);
+                // It fails if the query computes with such a column, which then needs its type.
+                with_texts = opener.plan_apart(session, parsed.as_ref(), &tables, &read.live).await.ok();
+            }
+            let plan = match with_texts {
+                Some(plan) => plan,
+                None => opener.plan_apart(session, parsed.as_ref(), &read.tables, &read.live).await?,
+            };
             query = Some((plan, FollowedInputs::new(&snapshot.definition, &facts, parsed.tables(), &read.live)?));
         }
         let rows = RowsPlanner { opener, session, snapshot, facts, columns: columns_of(&snapshot.definition)? };
@@ -63,6 +75,9 @@ impl RowsPlanner<'_> {
         let Some((plan, followed)) = query else {
             return if definition.has_primary_key() { self.changing_rows() } else { self.log(None) };
         };
+        if self.changes_values(&plan) {
+            return Err(self.outdated());
+        }
         let is_closing = match (definition.mode, work) {
             _ if self.facts.stateful.is_some() => return self.stateful(&plan, &followed),
             (Some(ViewMode::Appended), _) if self.can_be_late() => {
@@ -79,7 +94,7 @@ impl RowsPlanner<'_> {
         let state = kept.state()?;
         if names_and_types(&state) != self.facts.state {
             // An earlier release has kept texts that are typed now. A view of tables alone can be computed whole.
-            let is_earlier = definition.planner_version < PlannerVersion::CURRENT && definition.inputs.is_empty();
+            let is_earlier = keeps_spellings(definition) && definition.inputs.is_empty();
             let is_whole = is_earlier && runs.is_empty() && *work == WantedRows::Read;
             return if is_whole { self.output(whole) } else { Err(self.outdated()) };
         }
@@ -103,6 +118,18 @@ impl RowsPlanner<'_> {
                 internal_err!("a query is no log of changes")
             }
         }
+    }
+
+    /// Whether the query gives a column another type now, whose values would change in the view's column.
+    fn changes_values(&self, query: &LogicalPlan) -> bool {
+        let definition = &self.snapshot.definition;
+        let has_spelled_rows = keeps_spellings(definition) && !definition.inputs.is_empty();
+        self.columns.fields().iter().any(|column| {
+            let Ok(given) = query.schema().field_with_unqualified_name(column.name()) else { return false };
+            let (from, to) = (given.data_type(), column.data_type());
+            sql_type_name(from) != sql_type_name(to)
+                && (!is_lossless(from, to) || has_spelled_rows && to.is_string() && !from.is_null())
+        })
     }
 
     /// Plans an interval join, or first rows.

@@ -151,9 +151,9 @@ impl TableOpener<'_> {
         query: &dyn ParsedQuery,
         mut texts: TextColumns,
     ) -> Result<LogicalPlan> {
-        let plan = Box::pin(texts.plan(query, state)).await.map_err(planning_error)?;
+        let plan = Box::pin(texts.plan(query, state)).await.map_err(planning_error);
         state.register_catalog_list(Arc::new(MemoryCatalogProviderList::new()));
-        settle_types(state, plan)
+        settle_types(state, plan?)
     }
 
     /// Like [`Self::register`], with the views of other front ends. Each is planned apart first.

@@ -29,10 +29,15 @@ pub(super) async fn convert(request: &StatementRequest<'_>) -> Result<()> {
         request.catalog.forget(&request.name.folder);
         return Ok(());
     }
-    // A rule was written for the texts, and an append-only table cannot be rewritten.
+    // A rule was written for the texts, a view of a stream may keep them, and an append-only table cannot be rewritten.
     let (schema, rules) = (table.snapshot.metadata.schema()?, RowRules::of(&table.snapshot.metadata, |_| false)?);
     let is_fixed = table.snapshot.check_writable(true).is_err();
-    let stays = |at: &usize| is_fixed || rules.rules.iter().any(|rule| rule.uses(*at, &schema));
+    let in_views = request.catalog.texts_of_earlier_views(&request.name.folder).await?;
+    let stays = |at: &usize| {
+        is_fixed
+            || in_views.contains(schema.field(*at).name())
+            || rules.rules.iter().any(|rule| rule.uses(*at, &schema))
+    };
     let mut kept: Vec<usize> = columns.iter().copied().filter(stays).collect();
     if kept.is_empty() {
         kept = Box::pin(rewrite(request, &table, &columns)).await?;
@@ -61,7 +66,11 @@ async fn rewrite(request: &StatementRequest<'_>, table: &CatalogTable, columns: 
         if columns.iter().any(is_kept) {
             return Ok(columns.iter().copied().filter(is_kept).collect());
         }
-        let metadata = with_types(&table.snapshot.metadata, columns.iter().map(|at| (*at, read.field(*at))))?;
+        let mut metadata = with_types(&table.snapshot.metadata, columns.iter().map(|at| (*at, read.field(*at))))?;
+        for at in columns {
+            metadata =
+                metadata.with_column_text(*at, COLUMN_KEY, stored.field(*at).metadata().get(COLUMN_KEY).cloned())?;
+        }
         match request.rewrite_as(table, &rows, metadata).await {
             Ok(()) => return Ok(Vec::new()),
             // Each correction widens a column, at last to text.

@@ -21,8 +21,8 @@ use arrow::datatypes::{DataType, Schema};
 use shoal_formats::spelling::Spelling;
 use shoal_types::Error;
 
-pub(crate) use self::converter::{TextConverter, as_decoded};
 pub use self::converter::{LateValues, ScannedText};
+pub(crate) use self::converter::{TextConverter, as_decoded};
 pub(crate) use self::evidence::TextEvidence;
 pub use self::function::READ_TEXT;
 pub(crate) use self::function::read_text;
@@ -109,6 +109,7 @@ impl OpenTable {
             let Some((file, mut found)) = found else { continue };
             let late: Vec<&String> = late().filter(|it| it.path == path).flat_map(|it| &it.values).collect();
             late.iter().for_each(|value| found.see(value));
+            found.stays_text = options.keeps_spellings && !options.has_real_types;
             let meaning = found.meaning(&path, Some(&file), options.has_real_types, &late);
             let spelling = match &meaning {
                 Some(TextMeaning::Typed { reading, .. }) if is_inferred => {

@@ -34,7 +34,7 @@ pub(crate) struct TextEvidence {
     pub(crate) is_quoted: bool,
     /// Whether the file's numbers have decimal points, so that `1.250` is in standard spelling.
     has_points: bool,
-    /// Whether it is a column of a table that could not be converted.
+    /// Whether the column gets no type even if one reading fits.
     pub(super) stays_text: bool,
 }
 

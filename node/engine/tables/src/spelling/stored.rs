@@ -1,7 +1,8 @@
 //! Reads what tables and Parquet files record about their text columns.
 //!
 //! Releases 0.5.0 and 0.6.0 stored dates and numbers in local spellings as text, with their format in the column's
-//! metadata. Such a column is read as its type, and a table's first write converts it. The same record marks `jsonb`.
+//! metadata. Such a column is read as its type, and a table's first write converts it. It keeps the record, so that a
+//! query that was written for its text is still refused. The same record marks `jsonb`.
 
 use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use serde::Deserialize;
@@ -66,7 +67,7 @@ impl StoredFormat {
     pub(crate) fn of_column(field: &Field) -> Option<Self> {
         let mut format: Self = serde_json::from_str(field.metadata().get(COLUMN_KEY)?).ok()?;
         format.found.name.clone_from(field.name());
-        field.data_type().is_string().then_some(format)
+        Some(format)
     }
 
     /// Parses the value of [`FILE_KEY`].
@@ -104,10 +105,10 @@ impl StoredFormat {
 impl OpenTable {
     /// Gives the text columns the types of their stored formats. Several Parquet files may have one for a column.
     pub(crate) fn apply_stored_formats(&mut self, table: &TableSnapshot, formats: &[StoredFormat]) {
-        for field in self.schema.fields().iter().filter(|field| !formats.is_empty() && field.data_type().is_string()) {
+        for field in self.schema.fields().iter().filter(|_| !formats.is_empty()) {
             let own: Vec<_> = formats.iter().filter(|format| format.found.name == *field.name()).collect();
             let (Some(first), path) = (own.first(), vec![field.name().clone()]) else { continue };
-            if first.target == StoredKind::Document {
+            if first.target == StoredKind::Document && field.data_type().is_string() {
                 self.guesses.texts.push(TextColumn { path, meaning: TextMeaning::Document });
                 continue;
             }
@@ -117,10 +118,18 @@ impl OpenTable {
             let late = corrections.flat_map(|correction| &correction.late_values).filter(|late| late.path == path);
             let late: Vec<&String> = late.flat_map(|late| &late.values).collect();
             late.iter().for_each(|value| evidence.see(value));
-            evidence.stays_text = first.found.stays_text;
+            let is_text = field.data_type().is_string();
+            match is_text {
+                true => evidence.stays_text = first.found.stays_text || table.reference.options.keeps_spellings,
+                false => evidence.see_type(field.data_type(), 1, None),
+            }
             let Some(meaning) = evidence.meaning(&path, None, false, &late) else { continue };
-            if let TextMeaning::Typed { reading, .. } = &meaning {
-                self.guesses.computed.read_as(field.name(), reading.clone());
+            match &meaning {
+                TextMeaning::Typed { reading, .. } if is_text => {
+                    self.guesses.computed.read_as(field.name(), reading.clone());
+                }
+                TextMeaning::Undecided { .. } if !is_text => continue,
+                _ => {}
             }
             self.guesses.texts.push(TextColumn { path, meaning });
         }
@@ -151,7 +160,8 @@ pub fn needs_conversion(table: &Schema) -> Vec<usize> {
         let meaning = format.evidence().and_then(|evidence| evidence.meaning(&[String::new()], None, false, &[]));
         !format.found.stays_text && matches!(meaning, Some(TextMeaning::Typed { .. }))
     };
-    (0..table.fields().len()).filter(|at| StoredFormat::of_column(table.field(*at)).is_some_and(is_typed)).collect()
+    let texts = (0..table.fields().len()).filter(|at| table.field(*at).data_type().is_string());
+    texts.filter(|at| StoredFormat::of_column(table.field(*at)).is_some_and(is_typed)).collect()
 }
 
 /// Returns the value of [`COLUMN_KEY`] for a column that could not be converted.
@@ -167,7 +177,8 @@ pub fn mark_documents(field: &mut Field) {
 }
 
 pub fn is_document(field: &Field) -> bool {
-    StoredFormat::of_column(field).is_some_and(|format| format.target == StoredKind::Document)
+    field.data_type().is_string()
+        && StoredFormat::of_column(field).is_some_and(|format| format.target == StoredKind::Document)
 }
 
 /// Returns the name of the column that says which others hold documents.

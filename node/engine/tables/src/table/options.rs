@@ -38,6 +38,8 @@ pub struct ReadOptions {
     pub(crate) has_real_types: bool,
     /// Whether a write has chosen the columns that it reads as text. It may store no other typed one as text.
     pub is_read_as_stored: bool,
+    /// Gives no type to dates and numbers in local spellings. A view that an earlier release created keeps their text.
+    pub keeps_spellings: bool,
 }
 
 /// Options of `read_csv`, each with its other names.
