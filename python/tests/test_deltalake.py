@@ -76,6 +76,18 @@ def test_deltalake_reads_every_type() -> None:
     assert by_id(DeltaTable("shop/t").to_pyarrow_dataset().to_table()) == by_id(ALL_TYPES)
 
 
+def test_put_obeys_keys_and_deltalake_reads_the_table() -> None:
+    shoal.sql("CREATE TABLE shop.t (id SERIAL PRIMARY KEY, mail VARCHAR UNIQUE)")
+    put(pa.table({"mail": ["a", "b"]}), mode="append")
+    Path("more.csv").write_text("id,mail\n3,c\n2,d\n")
+    for source, key in [(pa.table({"mail": ["c", "a"]}), "t_mail_key"), ("more.csv", "t_pkey")]:
+        with pytest.raises(shoal.Error, match=key):
+            put(source, mode="append")
+    with pytest.raises(shoal.Error, match="t_pkey"):
+        shoal.sql("SELECT 1 AS id, 'e' AS mail").save(table="shop.t", mode="append")
+    assert theirs() == ours() == [{"id": 1, "mail": "a"}, {"id": 2, "mail": "b"}]
+
+
 def test_deltalake_goes_on_with_a_table_that_was_undropped_and_restored() -> None:
     put(ODD_PARTITIONS, partition_by="part")
     shoal.sql("DELETE FROM shop.t WHERE id % 2 = 0")

@@ -185,6 +185,25 @@ def test_a_sink_stops_rather_than_change_a_value(mesh: shoal.Mesh) -> None:
     mesh.sql("DROP SOURCE exact.s CASCADE")
 
 
+def test_a_sink_waits_while_its_rows_would_break_a_key(mesh: shoal.Mesh) -> None:
+    mesh.sql("CREATE TABLE keyed.t (id INT PRIMARY KEY, n INT)")
+    mesh.sql("CREATE SOURCE keyed.s (id INT, n INT)")
+    mesh.sql("CREATE SINK keyed.out FROM keyed.s WITH (connector = 'delta', table = 'keyed.t', interval = '100 ms')")
+
+    def sink() -> Any:
+        return next(it for it in mesh.streams() if it.name == "keyed/out")
+
+    mesh.append("keyed.s", {"id": 1, "n": 1})
+    wait_until(lambda: sink().rows == 1)
+    mesh.append("keyed.s", {"id": 1, "n": 2})
+    wait_until(lambda: "t_pkey" in (sink().error or ""))
+    assert rows(mesh, "FROM keyed.t") == [{"id": 1, "n": 1}]
+    mesh.sql("DELETE FROM keyed.t")
+    wait_until(lambda: sink().rows == 2)
+    assert rows(mesh, "FROM keyed.t") == [{"id": 1, "n": 2}]
+    mesh.sql("DROP SOURCE keyed.s CASCADE")
+
+
 def test_a_sink_waits_while_its_table_is_dropped(mesh: shoal.Mesh) -> None:
     mesh.sql("CREATE SOURCE gone.s (n INT)")
     mesh.sql("CREATE SINK gone.out FROM gone.s WITH (connector = 'delta', table = 'gone.t', interval = '100 ms')")

@@ -97,6 +97,19 @@ def test_spark_and_sql_share_tables_views_and_sources(mesh: Server, on_mesh: Any
     assert rows(on_mesh.table("shared.events").join(on_mesh.table("shared.halves"), "n")) == [(2, "a")]
 
 
+def test_spark_obeys_the_keys_of_a_table(mesh: Server, on_mesh: Any) -> None:
+    mesh.run("sql", "CREATE TABLE keyed.days (day VARCHAR PRIMARY KEY, n INT)")
+    days(on_mesh, ("a", 1), ("b", 2)).write.insertInto("keyed.days")
+    twice = days(on_mesh, ("a", 3), ("a", 4))
+    with pytest.raises(PySparkException, match="days_pkey"):
+        days(on_mesh, ("a", 3)).write.saveAsTable("keyed.days", mode="append")
+    with pytest.raises(PySparkException, match="days_pkey"):
+        twice.write.format("delta").save("keyed/days", mode="overwrite")
+    with pytest.raises(PySparkException, match="days_pkey"):
+        on_mesh.sql("UPDATE keyed.days SET day = 'c'")
+    assert rows(on_mesh.table("keyed.days")) == [("a", 1), ("b", 2)]
+
+
 def test_sparks_functions_run_in_stages(on_mesh: Any, capsys: pytest.CaptureFixture[str]) -> None:
     days(on_mesh, ("a", 1)).write.csv("files/staged", header=True)
     frame = on_mesh.read.csv("files/staged", header=True, inferSchema=True)
