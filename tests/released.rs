@@ -185,6 +185,15 @@ fn a_sink_converts_a_table_with_stored_formats_and_a_view_follows_it() {
          CREATE SINK s.copy FROM s.new WITH (connector = 'delta', table = 's/orders', interval = '1 second')");
     wait("the sink's row", || (csv("FROM s.total") == "last,kg\n2026-02-03,1255.375\n").then_some(()));
 
+    // A sink that delivers texts in the column's own format goes on doing so.
+    peer.ok(&["put", tables.path().join("s/orders").to_str().unwrap(), "s/texts/"]);
+    csv(
+        "CREATE SOURCE s.raw (id BIGINT, day VARCHAR, kg VARCHAR); INSERT INTO s.raw VALUES (4, '03/04/2026', '1.000'); \
+         CREATE SINK s.raw_copy FROM s.raw WITH (connector = 'delta', table = 's/texts', interval = '1 second')",
+    );
+    let summary = "SELECT max(day) AS last, sum(kg) AS kg FROM s.texts";
+    wait("the sink's texts", || (csv(summary) == "last,kg\n2026-03-04,2253.0\n").then_some(()));
+
     // A view does not round the values of a column that has been widened.
     csv("CREATE MATERIALIZED VIEW s.counts AS SELECT n FROM s.new JOIN s.orders USING (id)");
     csv("INSERT WITH SCHEMA EVOLUTION INTO s.orders SELECT 5 AS id, 2.5::DOUBLE AS n");

@@ -208,3 +208,50 @@ async fn a_constant_beside_days_is_a_day() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_order_of_one_form_of_dates_does_not_decide_that_of_another() {
+    let american: (&str, &[u8]) = ("b/us.csv", b"id,day\n1,02/03/2026\n");
+    for other in [&b"id;day\n2;20.02.2026\n"[..], b"id;day\n2;20/02/2026\n", b"id,day\n2,20.02.2026\n"] {
+        let error = refusal(&[american, ("b/other.csv", other)], "SELECT max(day) FROM 'b/*.csv'").await;
+        assert!(error.to_string().contains("like '02/03/2026' in column 'day' do not tell"), "{error}");
+    }
+    check(&[american, ("b/more.csv", b"id,day\n2,01/20/2026\n")], "SELECT max(day) FROM 'b/*.csv'", &["2026-02-03"])
+        .await;
+}
+
+#[tokio::test]
+async fn a_given_type_reads_the_spellings_that_would_be_inferred() {
+    let good = "id,day,amount\n1,01/20/2026,\"1,234.50\"\n2,02/03/2026,9.50\n3,,\"2,000.25\"\n4,01/02/2026,1\n5,,2\n";
+    let bad = format!("{good}6,soon,1\n7,01/21/2026,much\n");
+    for amount in ["DOUBLE", "DECIMAL(10, 2)"] {
+        let read = |more: &str| format!("read_csv('b/t.csv', types => {{'day': 'DATE', 'amount': '{amount}'}}{more})");
+        let sums = |more: &str| format!("SELECT count(*), max(day), sum(amount) FROM {}", read(more));
+        check(&[("b/t.csv", good.as_bytes())], &sums(""), &["5,2026-02-03,3247.25"]).await;
+        let bad = [("b/t.csv", bad.as_bytes())];
+        check(&bad, &sums(", ignore_errors => true"), &["5,2026-02-03,3247.25"]).await;
+        let rejects = format!("SELECT line, column_name FROM {} ORDER BY 1", read(", rejects => true"));
+        check(&bad, &rejects, &["7,day", "8,amount"]).await;
+    }
+}
+
+#[tokio::test]
+async fn a_table_takes_a_nested_time_of_day_and_no_parquet_file_an_undecided_column() {
+    let mesh = Mesh::new(1);
+    mesh.put("b/n.jsonl", br#"{"o": {"d": "01/20/2026", "t": "9:05 AM"}}"#.to_vec());
+    mesh.lines("CREATE TABLE b.n AS FROM 'b/n.jsonl'").await;
+    mesh.lines("INSERT INTO b.n FROM 'b/n.jsonl'").await;
+    assert_eq!(mesh.lines("SELECT DISTINCT o.d, o.t FROM b.n").await, ["2026-01-20,09:05:00"]);
+
+    mesh.put("b/t.csv", b"id,day\n1,02/03/2026\n".to_vec());
+    mesh.lines("COPY (FROM 'b/t.csv') TO 'b/out.csv'").await;
+    let error = mesh.sql("COPY (FROM 'b/t.csv') TO 'b/out.parquet'").await.err().unwrap();
+    assert!(error.to_string().contains("which number is the day"), "{error}");
+}
+
+#[tokio::test]
+async fn a_name_with_a_number_is_a_header_above_padded_numbers() {
+    for file in ["id1,id2\nid001,id002\nid003,id004\n", "id1,v1\nid001,1\nid003,2\n", "id1,v1,v2\nid2,1,1\nid3,2,2\n"] {
+        check(&[("b/t.csv", file.as_bytes())], "SELECT count(id1) FROM 'b/t.csv'", &["2"]).await;
+    }
+}

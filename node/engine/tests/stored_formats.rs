@@ -65,11 +65,13 @@ async fn the_first_write_converts_a_table_and_old_versions_stay_readable() {
 
 #[tokio::test]
 async fn a_write_in_a_transaction_converts_the_table_too() {
-    let (mesh, mut session) = (released(), Session::default());
-    for sql in ["BEGIN ISOLATION LEVEL READ COMMITTED", "INSERT INTO s.orders (id, kg) VALUES (4, 2.375)", "COMMIT"] {
-        mesh.sql_in(&mut session, sql).await.unwrap();
+    for level in ["READ COMMITTED", "REPEATABLE READ"] {
+        let (mesh, mut session, begin) = (released(), Session::default(), format!("BEGIN ISOLATION LEVEL {level}"));
+        for sql in [&begin, "FROM s.orders", "INSERT INTO s.orders (id, kg) VALUES (4, 2.375)", "COMMIT"] {
+            mesh.sql_in(&mut session, sql).await.unwrap();
+        }
+        assert_eq!(mesh.lines("SELECT sum(kg) FROM s.orders").await, ["1255.375"], "{level}");
     }
-    assert_eq!(mesh.lines("SELECT sum(kg) FROM s.orders").await, ["1255.375"]);
 }
 
 #[tokio::test]

@@ -275,13 +275,19 @@ impl TableStatement {
         checked_statement(self.unchecked_query(part)?)
     }
 
-    /// Whether the columns of one of its queries may become new columns of a table or a materialized view.
+    /// Whether the columns of one of its queries may become new columns of a table, a materialized view or a Parquet file.
     pub fn makes_columns(&self, part: &QueryPart) -> bool {
         match (&self.action, part) {
             (TableAction::CreateTable(create), QueryPart::Rows) => create.columns.is_none(),
             (TableAction::Insert(insert), QueryPart::Rows) => insert.adds_columns,
             (TableAction::ChangeRows(change), QueryPart::Columns) => change.adds_columns,
             (TableAction::CreateLive(_), QueryPart::Rows) => true,
+            (TableAction::Copy(copy), QueryPart::Rows) => {
+                match copy.options.iter().find(|(name, _)| name == "FORMAT") {
+                    Some((_, format)) => format.concat().eq_ignore_ascii_case("parquet"),
+                    None => copy.is_folder || self.name.folder.ends_with(".parquet"),
+                }
+            }
             _ => false,
         }
     }

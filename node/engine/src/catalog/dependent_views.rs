@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_sql::{Parameters, tables_read_by};
-use shoal_types::{Error, Live, Result, is_remote_url};
+use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
 
 use super::{Catalog, ViewDefinition};
 use crate::live::keeps_spellings;
@@ -47,13 +47,20 @@ impl Catalog<'_> {
         Ok(self.streams().await?.into_iter().find(|(_, live)| uses(live, folder)))
     }
 
-    /// Returns the names of the text columns of each view of an earlier release that joins a stream with this table.
-    pub(crate) async fn texts_of_earlier_views(&self, folder: &str) -> Result<BTreeSet<String>> {
-        let streams = self.streams().await?;
-        let readers = streams.iter().filter(|(_, live)| uses(live, folder)).map(|(_, live)| &live.definition);
-        let views = readers.filter(|view| keeps_spellings(view) && !view.inputs.is_empty());
-        let texts = views.flat_map(|view| &view.columns).filter(|(_, sql_type)| sql_type == "VARCHAR");
-        Ok(texts.map(|(name, _)| name.clone()).collect())
+    /// Returns the names, in lower case, of the text columns that a sink delivers to a table, and of those of each view
+    /// of an earlier release that joins it with a stream.
+    pub(crate) async fn texts_of_streams(&self, folder: &str) -> Result<BTreeSet<String>> {
+        let (streams, mut columns) = (self.streams().await?, Vec::new());
+        for user in streams.iter().filter(|(_, live)| uses(live, folder)).map(|(_, live)| &live.definition) {
+            let is_input = |name: &str| user.inputs.iter().any(|input| input.name.as_str() == name);
+            if user.kind == LiveKind::Sink {
+                let inputs = streams.iter().filter(|(name, _)| is_input(name));
+                columns.extend(inputs.flat_map(|(_, input)| &input.definition.columns));
+            } else if keeps_spellings(user) && !user.inputs.is_empty() {
+                columns.extend(&user.columns);
+            }
+        }
+        Ok(columns.iter().filter(|(_, of)| of == "VARCHAR").map(|(name, _)| name.to_lowercase()).collect())
     }
 
     /// Returns the live names of the schemas that the caller can read.

@@ -1,8 +1,9 @@
 //! `CREATE [OR REPLACE] TABLE`, with columns, a query, or both.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
-use arrow::datatypes::{Field, Schema};
+use arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{DropEnd, Isolation, TableMetadata, storable_type};
 use shoal_sql::postgres::{BARE_NUMERIC, DeclaredType};
@@ -36,7 +37,8 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
     let mut fields: Vec<Field> = match (&create.columns, &given) {
         (Some(columns), _) => declared_fields(request, columns).await?,
         (None, given) => {
-            given.iter().flat_map(|given| given.fields()).map(|field| storable_field(field)).collect::<Result<_>>()?
+            let given = given.iter().flat_map(|given| given.fields());
+            given.map(|field| storable_field(&with_nested_times_as_text(field))).collect::<Result<_>>()?
         }
     };
     if create.columns.is_none() && is_postgres(request) {
@@ -112,6 +114,19 @@ pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &De
 /// Only the PostgreSQL dialect declares types that are narrower than those of Delta.
 fn is_postgres(request: &StatementRequest<'_>) -> bool {
     request.catalog.with_session(|session| session.settings.dialect) == Some(SqlDialect::Postgres)
+}
+
+/// A table keeps a time of day only as a column of its own, and a JSON file may have one at any depth.
+fn with_nested_times_as_text(field: &Field) -> Field {
+    let member = |member: &FieldRef| match member.data_type() {
+        DataType::Time32(_) | DataType::Time64(_) => Arc::new(Field::clone(member).with_data_type(DataType::Utf8)),
+        _ => Arc::new(with_nested_times_as_text(member)),
+    };
+    field.clone().with_data_type(match field.data_type() {
+        DataType::List(item) => DataType::List(member(item)),
+        DataType::Struct(members) => DataType::Struct(members.iter().map(member).collect()),
+        other => other.clone(),
+    })
 }
 
 pub(super) fn storable_field(field: &Field) -> Result<Field> {

@@ -13,6 +13,7 @@ use shoal_types::{Error, JobPlan, LiveDefinition, Query, QuerySource, Result};
 use uuid::Uuid;
 
 use super::request::StatementRequest;
+use super::stored_formats::{convert, takes_as_text};
 use super::upkeep::{Writer, keep_table};
 use super::{change_rows, create_table, insert, lossless};
 use crate::catalog::{Catalog, CatalogEntry};
@@ -74,7 +75,16 @@ pub(crate) async fn plan_delivery(
             id,
             progress: None,
         };
-        Box::pin(super::stored_formats::convert(&request)).await?;
+        let appends_text = match (catalog.entry(&delivery.table).await?, catalog.entry(&delivery.input).await?) {
+            (Some(CatalogEntry::Table(table)), Some(CatalogEntry::Live(input))) => {
+                !input.definition.has_primary_key()
+                    && takes_as_text(&*table.snapshot.metadata.schema()?, &*columns_of(&input.definition)?)
+            }
+            _ => false,
+        };
+        if !appends_text {
+            Box::pin(convert(&request)).await?;
+        }
     }
     let (mut text, mut stored) = (CREATE, None);
     if let Some(CatalogEntry::Table(table)) = catalog.entry(&delivery.table).await? {

@@ -3,39 +3,61 @@
 //! Queries read such a column as its type already. New values cannot be mixed with its texts, so it either gets that
 //! type, or is marked to stay text for good. Old versions of the table keep their format, and stay readable.
 
-use arrow::datatypes::{DataType, TimeUnit};
+use arrow::datatypes::{DataType, Schema, TimeUnit};
 use shoal_delta::{Isolation, TableMetadata};
 use shoal_tables::spelling::{COLUMN_KEY, keep_as_text, needs_conversion};
 use shoal_types::{Error, Result, wire};
 use uuid::Uuid;
 
-use super::request::StatementRequest;
+use super::request::{StatementRequest, find_column};
 use super::retype::with_types;
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
 use crate::writer::RowRules;
 
 /// Converts the table of a request, if it needs that. The statement must not have read the table yet.
 pub(super) async fn convert(request: &StatementRequest<'_>) -> Result<()> {
-    let Some(CatalogEntry::Table(table)) = request.catalog.entry(&request.name.folder).await? else { return Ok(()) };
+    let (catalog, folder) = (request.catalog, &request.name.folder);
+    if !catalog.is_in_transaction() {
+        return convert_latest(request).await.map(drop);
+    }
+    let Some(CatalogEntry::Table(read)) = catalog.entry(folder).await? else { return Ok(()) };
+    if needs_conversion(&*read.snapshot.metadata.schema()?).is_empty() {
+        return Ok(());
+    }
+    // It changes no answer, so it is committed at once, and the transaction goes on from the converted version.
+    let outside = &Catalog::new(catalog.planner, catalog.planning);
+    let commits =
+        Box::pin(convert_latest(&StatementRequest { catalog: outside, ..request.about(request.name) })).await?;
+    if let Some(CatalogEntry::Table(latest)) = outside.entry(folder).await?
+        && latest.snapshot.version == read.snapshot.version + commits
+    {
+        catalog.with_transaction(|it| it.pins.get_mut(folder).map(|pin| pin.version = latest.snapshot.version));
+    }
+    catalog.forget(folder);
+    Ok(())
+}
+
+/// Whether rows can be appended to a table as it is, because they have text for each column with a format.
+pub(super) fn takes_as_text(table: &Schema, rows: &Schema) -> bool {
+    let given = |at: usize| find_column(rows, table.field(at).name());
+    needs_conversion(table).into_iter().filter_map(given).all(|at| rows.field(at).data_type().is_string())
+}
+
+/// Converts a table outside any transaction, and returns the number of commits.
+async fn convert_latest(request: &StatementRequest<'_>) -> Result<u64> {
+    let Some(CatalogEntry::Table(table)) = request.catalog.entry(&request.name.folder).await? else { return Ok(0) };
     let columns = needs_conversion(&*table.snapshot.metadata.schema()?);
     if columns.is_empty() {
-        return Ok(());
+        return Ok(0);
     }
     table.snapshot.check_writable(false)?;
-    if request.catalog.is_in_transaction() {
-        // It changes no answer, so it is committed at once, and is not part of the transaction.
-        let catalog = &Catalog::new(request.catalog.planner, request.catalog.planning);
-        Box::pin(convert(&StatementRequest { catalog, ..request.about(request.name) })).await?;
-        request.catalog.forget(&request.name.folder);
-        return Ok(());
-    }
-    // A rule was written for the texts, a view of a stream may keep them, and an append-only table cannot be rewritten.
+    // A rule was written for the texts, a stream may keep or deliver them, and an append-only table cannot be rewritten.
     let (schema, rules) = (table.snapshot.metadata.schema()?, RowRules::of(&table.snapshot.metadata, |_| false)?);
     let is_fixed = table.snapshot.check_writable(true).is_err();
-    let in_views = request.catalog.texts_of_earlier_views(&request.name.folder).await?;
+    let in_streams = request.catalog.texts_of_streams(&request.name.folder).await?;
     let stays = |at: &usize| {
         is_fixed
-            || in_views.contains(schema.field(*at).name())
+            || in_streams.contains(&schema.field(*at).name().to_lowercase())
             || rules.rules.iter().any(|rule| rule.uses(*at, &schema))
     };
     let mut kept: Vec<usize> = columns.iter().copied().filter(stays).collect();
@@ -43,14 +65,14 @@ pub(super) async fn convert(request: &StatementRequest<'_>) -> Result<()> {
         kept = Box::pin(rewrite(request, &table, &columns)).await?;
     }
     if kept.is_empty() {
-        return Ok(());
+        return Ok(1);
     }
     let marking = StatementRequest { id: Uuid::new_v4().to_string(), ..request.about(request.name) };
     let mut transaction = marking.begin("CHANGE COLUMN", Some(&table.snapshot), Isolation::Replaces);
     transaction.metadata = Some(as_text(&table.snapshot.metadata, &kept)?);
     table.log.commit(&transaction, &[], &[]).await?;
     request.catalog.forget(&request.name.folder);
-    Box::pin(convert(request)).await
+    Ok(1 + Box::pin(convert_latest(request)).await?)
 }
 
 /// Rewrites the table, unless some of the columns cannot be converted. Returns those.

@@ -79,6 +79,8 @@ fn exact_type((inferred, used): (DataType, ColumnUse)) -> Option<String> {
 /// Whether a member is stored as text, and was inferred as something else.
 fn needs_text(inferred: &DataType, to: &DataType) -> bool {
     match (inferred, to) {
+        // It is stored as its standard text, which sorts as the times do.
+        (DataType::Time64(_), _) => false,
         (DataType::List(item), DataType::List(stored)) => needs_text(item.data_type(), stored.data_type()),
         (DataType::Struct(members), DataType::Struct(stored)) => members.iter().any(|member| {
             stored.find(member.name()).is_some_and(|(_, stored)| needs_text(member.data_type(), stored.data_type()))

@@ -17,6 +17,7 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, Sca
 use shoal_arrow::error::external;
 use shoal_arrow::type_names::sql_type_name;
 use shoal_formats::spelling::date::without_offset;
+use shoal_formats::spelling::{is_date, is_number};
 use shoal_optimizer::{is_quotient, nearest_doubles, shortest_decimals};
 use shoal_sql::RowAction;
 use shoal_tables::intake::{can_take, parse_json_texts};
@@ -31,6 +32,12 @@ const SHOWN_CHARS_MAX: usize = 80;
 const NUMBER_AS_TIME: &str = ", or say what it counts: to_timestamp(…) reads seconds since 1970, epoch_ms(…) \
                               milliseconds, and strptime(…::VARCHAR, '%Y%m%d') reads 20260131";
 
+const LOCAL_DATE: &str = " to the form 2026-01-31, or read it with strptime; a file's dates are read by INSERT … FROM \
+                          'file', and by COPY with DATEFORMAT";
+
+const LOCAL_NUMBER: &str = " to the form 1234.5; a file's numbers are read by INSERT … FROM 'file', and by COPY with \
+                            THOUSANDS or DECIMAL_SEPARATOR";
+
 /// Returns `values` in the type of the column `name`.
 pub fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> {
     convert(values, to).map_err(|error| {
@@ -42,7 +49,12 @@ pub fn assign(values: &ArrayRef, to: &DataType, name: &str) -> Result<ArrayRef> 
         };
         // CAST knows no structs or maps, and would take a number for days.
         let remedy = match () {
+            () if matches!(error, ArrowError::SchemaError(_)) => ", or add the field with WITH SCHEMA EVOLUTION".into(),
             () if to.is_nested() => String::new(),
+            () if values.data_type().is_string() && to.is_temporal() && is_date(&value) => LOCAL_DATE.to_owned(),
+            () if to.is_numeric() && is_number(&value) && value.trim().parse::<f64>().is_err() => {
+                LOCAL_NUMBER.to_owned()
+            }
             () if values.data_type().is_numeric() && to.is_temporal() => NUMBER_AS_TIME.to_owned(),
             () => format!(", or let it become NULL with TRY_CAST(… AS {})", sql_type_name(to)),
         };

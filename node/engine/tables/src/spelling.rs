@@ -34,7 +34,8 @@ pub use self::stored::{
     COLUMN_KEY, STORED_FORMATS, carrier_name, is_document, keep_as_text, mark_documents, needs_conversion,
 };
 pub(crate) use self::stored::{FILE_KEY, StoredFormat};
-use crate::table::{OpenTable, TableSnapshot};
+use crate::scan::RecordFormat;
+use crate::table::{OpenTable, ScanFormat, TableSnapshot};
 
 /// A column, or a member of a nested one, whose files have text that means more than text.
 #[derive(Debug, Clone)]
@@ -95,6 +96,7 @@ impl OpenTable {
         if options.csv.is_all_text {
             return;
         }
+        let is_csv = matches!(self.scan_format, ScanFormat::Records { reader: RecordFormat::Csv, .. });
         evidence.share_decimal_comma();
         let late = || table.corrections.iter().flat_map(|correction| &correction.late_values);
         let mut fields: Vec<_> = self.schema.fields().iter().map(|field| field.as_ref().clone()).collect();
@@ -102,27 +104,32 @@ impl OpenTable {
             let is_told = self.guesses.told.contains(&path[0]);
             let found = evidence.0.remove(&path);
             let is_inferred = declared.is_string() && !is_told && !self.guesses.unseen.contains(&path[0]);
-            // The decoder itself reads a given type, unless that is a decimal in a local spelling.
-            if !(is_inferred || is_told && declared.is_decimal() && !options.csv.drops) {
+            let Some((file, mut found)) = found else { continue };
+            if is_told && (is_csv || !options.ignores_errors()) {
+                let given = Some(declared.to_string());
+                let reading = found.reading_as(&declared, &options.csv);
+                let text = reading.map(|it| ScannedText { path: path.clone(), spelling: it.spelling, given });
+                self.guesses.scanned_texts.extend(text);
+            }
+            if !is_inferred {
                 continue;
             }
-            let Some((file, mut found)) = found else { continue };
             let late: Vec<&String> = late().filter(|it| it.path == path).flat_map(|it| &it.values).collect();
             late.iter().for_each(|value| found.see(value));
             found.stays_text = options.keeps_spellings && !options.has_real_types;
             let meaning = found.meaning(&path, Some(&file), options.has_real_types, &late);
             let spelling = match &meaning {
-                Some(TextMeaning::Typed { reading, .. }) if is_inferred => {
+                Some(TextMeaning::Typed { reading, .. }) => {
                     let typed = with_leaf_type(fields[at].data_type(), &path[1..], &reading.data_type);
                     fields[at].set_data_type(typed);
                     Some(reading.spelling)
                 }
-                Some(TextMeaning::Typed { reading, .. }) if reading.data_type.is_numeric() => Some(reading.spelling),
-                None if is_inferred && !found.has_values() => Some(None),
+                None if !found.has_values() => Some(None),
                 _ => None,
             };
-            self.guesses.scanned_texts.extend(spelling.map(|spelling| ScannedText { path: path.clone(), spelling }));
-            self.guesses.texts.extend(meaning.filter(|_| is_inferred).map(|meaning| TextColumn { path, meaning }));
+            let text = spelling.map(|spelling| ScannedText { path: path.clone(), spelling, given: None });
+            self.guesses.scanned_texts.extend(text);
+            self.guesses.texts.extend(meaning.map(|meaning| TextColumn { path, meaning }));
         }
         self.schema = Schema::new(fields).into();
     }

@@ -190,7 +190,8 @@ fn plan(message: &str) -> Error {
     }
     if let (Some(name), Some(given)) = (between(message, "Function '", "'"), between(message, "(DataType: ", ")")) {
         let what = format!("{name} takes no {}", sql_types(given));
-        return Error::invalid(what, format!("cast the argument, as: {name}(cast(… AS DOUBLE))"));
+        let wanted = if message.contains("requires String") { "VARCHAR" } else { "DOUBLE" };
+        return Error::invalid(what, format!("cast the argument, as: {name}(cast(… AS {wanted}))"));
     }
     // A function that checks its own arguments says what it takes.
     if let Some(what) = between(message, "coercion failed with: Error during planning: ", ". No function matches") {

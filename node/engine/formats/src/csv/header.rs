@@ -41,6 +41,8 @@ pub(super) fn judge_first_record(records: &RecordParser, spelling: &ValueFormats
     let is_like = |field: &str, other: &str| match cells.number(field) {
         Some(_) if is_code(field) => other.len() == field.len() && other.bytes().all(|byte| byte.is_ascii_digit()),
         Some(number) => !may_be_label(number) && cells.number(other).is_some(),
+        // `id1` is a name above `id001`, whose number is padded.
+        None if is_padded(other) && field.len() != other.len() => false,
         None => !is_number(field) && form(field).is_some_and(|its| Some(its) == form(other)),
     };
     let columns = || (0..first.len()).filter(|column| is_given(first[*column]));
@@ -49,8 +51,10 @@ pub(super) fn judge_first_record(records: &RecordParser, spelling: &ValueFormats
         is_given(field) && !cells.is_value(field) && cells.most_below(record, column, |it| cells.is_value(it))
     };
     let alike: Vec<usize> = columns().filter(|at| cells.most_below(0, *at, |it| is_like(first[*at], it))).collect();
-    if columns().any(|column| is_name(0, column)) {
-        return if alike.first() == Some(&0) { FirstRecord::Ambiguous } else { FirstRecord::Header };
+    match columns().filter(|column| is_name(0, *column)).count() {
+        0 => {}
+        1 if alike.first() == Some(&0) => return FirstRecord::Ambiguous,
+        _ => return FirstRecord::Header,
     }
     if !alike.is_empty() {
         // The second record may be the header, below a line such as `Rows,3`.
@@ -149,6 +153,12 @@ fn is_truth(field: &str) -> bool {
 /// Whether a field is a code such as `01234`. A month such as `01` is too short.
 fn is_code(field: &str) -> bool {
     field.len() > 2 && field.starts_with('0') && field.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Whether a field is a word and a number with a leading zero, such as `id007`.
+fn is_padded(field: &str) -> bool {
+    let number = field.trim_start_matches(|sign: char| sign.is_alphabetic() || matches!(sign, '_' | '-'));
+    number.len() > 1 && number.starts_with('0') && number.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn is_year(number: f64) -> bool {

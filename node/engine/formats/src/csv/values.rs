@@ -70,6 +70,8 @@ pub fn type_name(data_type: &DataType) -> String {
         DataType::Float64 => "DOUBLE".into(),
         DataType::Date32 => "DATE".into(),
         DataType::Timestamp(_, None) => "TIMESTAMP".into(),
+        // A load reads more digits than its column has.
+        DataType::Decimal256(..) => "DECIMAL".into(),
         other => other.to_string().to_uppercase(),
     }
 }

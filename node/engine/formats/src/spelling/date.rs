@@ -11,7 +11,7 @@ const CENTURY_PIVOT: u32 = 69;
 #[derive(Debug)]
 pub struct WrittenDate {
     parts: [DatePiece; 3],
-    separator: char,
+    pub separator: char,
     pub time: Option<NaiveTime>,
     pub is_iso: bool,
     /// The seconds by which the time is ahead of UTC, if it says so.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, new_null_array};
+use arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions, StringViewArray, new_null_array};
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use arrow::error::ArrowError;
 use shoal_arrow::batches::BATCH_ROWS;
@@ -14,6 +14,7 @@ use super::{BatchDecoder, RecordScan, ScanFile, encoding_hint};
 use crate::csv::quotes::Quotes;
 use crate::csv::values::{holds, widen_to_hold};
 use crate::csv::{CsvDialect, ParsedColumn, RecordFit, RecordParser, column, shorten_value, type_name};
+use crate::spelling::{Reading, ScannedText};
 
 /// A batch ends early once its fields have this many bytes.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -37,6 +38,8 @@ pub(crate) struct CsvDecode {
     columns: Vec<OutputColumn>,
     /// The columns whose values decide whether a row is skipped, whether or not the query reads them.
     screened: Vec<OutputColumn>,
+    /// More such columns, which are decoded as text and converted later.
+    screened_texts: Vec<(OutputColumn, Reading)>,
     /// Set if the skipped records are returned in place of the rows.
     rejects: Option<RejectWriter>,
     /// Set if those are listed.
@@ -83,7 +86,12 @@ impl CsvDecode {
         };
         let dialect = file.dialect.clone();
         let is_screened = |column: &OutputColumn| dialect.drops && column.is_told && !column.data_type.is_string();
+        let with_reading = |text: &ScannedText| {
+            let (reading, (_, field)) = (text.given_reading()?, table.fields().find(&text.path[0])?);
+            Some((OutputColumn { data_type: reading.data_type.clone(), ..wanted(field) }, reading))
+        };
         Ok(Self {
+            screened_texts: scan.texts.iter().filter(|_| dialect.drops).filter_map(with_reading).collect(),
             screened: table.fields().iter().map(wanted).filter(is_screened).collect(),
             written: rejects.as_ref().filter(|it| it.lists_records()).map(|_| WrittenRecords::default()),
             rejects,
@@ -197,7 +205,7 @@ impl CsvDecode {
                 RecordFit::Blank => {}
             }
         }
-        if self.screened.is_empty() {
+        if self.screened.is_empty() && self.screened_texts.is_empty() {
             return Ok((rows, skipped));
         }
         let texts = self.records.texts().map_err(|record| self.no_text(record))?;
@@ -208,6 +216,14 @@ impl CsvDecode {
                     skipped.entry(row).or_insert(RejectCause { column: Some(one.name.clone()), what });
                     group = &group[group.partition_point(|it| *it <= row)..];
                 }
+            }
+        }
+        for (one, at, reading) in self.screened_texts.iter().filter_map(|(one, it)| Some((one, one.at?, it))) {
+            let values = rows.iter().map(|row| self.dialect.value(at, texts.field(*row, at)));
+            let values: StringViewArray = values.map(|it| Some(it).filter(|it| !self.dialect.is_null(it))).collect();
+            for row in reading.read(&values).1.into_iter().map(|misfit| rows[misfit]) {
+                let what = self.misfit(one, row, texts.field(row, at)).what;
+                skipped.entry(row).or_insert(RejectCause { column: Some(one.name.clone()), what });
             }
         }
         rows.retain(|row| !skipped.contains_key(row));

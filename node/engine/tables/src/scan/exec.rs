@@ -276,7 +276,7 @@ fn decoder(
             limit: None,
             told: rejects.told.clone(),
             unseen: rejects.unseen.clone(),
-            texts: Vec::new(),
+            texts: rejects.texts.clone(),
             new_members: NewMembers::None,
             rejects: None,
         };

@@ -7,6 +7,8 @@ use arrow::datatypes::{DataType, Field, Schema};
 use arrow::error::ArrowError;
 use serde::{Deserialize, Serialize};
 
+use crate::spelling::ScannedText;
+
 /// Describes a scan for the rejects of a table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RejectScan {
@@ -15,6 +17,7 @@ pub struct RejectScan {
     pub columns: Vec<u8>,
     pub told: Vec<String>,
     pub unseen: Vec<String>,
+    pub texts: Vec<ScannedText>,
 }
 
 /// What a scan for rejects returns.

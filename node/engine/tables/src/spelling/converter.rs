@@ -31,6 +31,14 @@ const LATE_VALUES_MAX: usize = 256;
 pub struct ScannedText {
     pub path: Vec<String>,
     pub spelling: Option<Spelling>,
+    /// Arrow's name of the type that the query gives, by which `ignore_errors` skips rows.
+    pub given: Option<String>,
+}
+
+impl ScannedText {
+    pub(crate) fn given_reading(&self) -> Option<Reading> {
+        Some(Reading { data_type: self.given.as_ref()?.parse().ok()?, spelling: self.spelling })
+    }
 }
 
 /// Values that no sample had, and that do not fit the reading of their column.

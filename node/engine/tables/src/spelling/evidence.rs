@@ -1,5 +1,7 @@
 //! Collects what the values of one text column show about its type.
 
+use std::collections::BTreeMap;
+
 use arrow::datatypes::{DataType, TimeUnit};
 use chrono::Timelike;
 use shoal_arrow::type_names::sql_type_name;
@@ -36,6 +38,11 @@ pub(crate) struct TextEvidence {
     has_points: bool,
     /// Whether the column gets no type even if one reading fits.
     pub(super) stays_text: bool,
+    /// The delimiter of the file's fields, if it has one.
+    pub(crate) delimiter: u8,
+    /// For each delimiter and separator of dates, an example and the orders that fit. `20.02.2026` says nothing about
+    /// the order in `02/03/2026`.
+    date_forms: BTreeMap<(u8, char), (String, Vec<Spelling>)>,
 }
 
 /// The evidence for one kind of value.
@@ -72,6 +79,8 @@ impl TextEvidence {
             has_negatives: false,
             is_quoted: false,
             stays_text: false,
+            delimiter: 0,
+            date_forms: BTreeMap::new(),
             has_points: matches!(decimal, None | Some(DecimalMark::Point)),
         }
     }
@@ -106,6 +115,11 @@ impl TextEvidence {
         let data_type =
             date.time.map_or(DataType::Date32, |time| DataType::Timestamp(unit_for(time.nanosecond()), zone));
         self.dates.add(data_type, |order| date.read(order).is_some());
+        if date.needs_order() {
+            let new = || (shorten_value(text), Spelling::DATES.to_vec());
+            let (_, orders) = self.date_forms.entry((self.delimiter, date.separator)).or_insert_with(new);
+            orders.retain(|order| date.read(*order).is_some());
+        }
         if !date.is_iso {
             self.dates.note_example(text, date.needs_order());
         }
@@ -159,6 +173,9 @@ impl TextEvidence {
         self.has_placeholders |= other.has_placeholders;
         self.has_codes |= other.has_codes;
         self.has_negatives |= other.has_negatives;
+        for (form, (example, orders)) in other.date_forms {
+            self.date_forms.entry(form).or_insert((example, orders.clone())).1.retain(|it| orders.contains(it));
+        }
         self.candidates_mut()
             .into_iter()
             .zip([other.dates, other.times, other.numbers])
@@ -211,6 +228,11 @@ impl TextEvidence {
         late: &[&String],
     ) -> Option<TextMeaning> {
         let kind = self.candidates().into_iter().find(|kind| kind.lead >= 0 && !kind.data_type.is_null())?;
+        let open_form = self.open_date_form().filter(|_| std::ptr::eq(kind, &self.dates));
+        let has_words = self.candidates().iter().any(|other| !std::ptr::eq(*other, kind) && !other.data_type.is_null())
+            || kind.word.is_some()
+            || self.stays_text;
+        let kind = open_form.as_ref().unwrap_or(kind);
         let refusals = Refusals { path, file, kind };
         let (is_local, is_numbers) = (kind.example.is_some(), kind.data_type.is_numeric());
         let are_codes = self.has_codes && !self.has_negatives || self.is_quoted && !self.has_placeholders;
@@ -218,9 +240,6 @@ impl TextEvidence {
             return None;
         }
         let reading = kind.reading().filter(|_| kind.with_unit.is_none());
-        let has_words = self.candidates().iter().any(|other| !std::ptr::eq(*other, kind) && !other.data_type.is_null())
-            || kind.word.is_some()
-            || self.stays_text;
         if let Some(reading) = reading.clone().filter(|_| !has_words) {
             let was_double = reading.data_type == DataType::Int64 && (expects_types || !self.has_placeholders);
             let division_refusal = was_double.then(|| refusals.of_division());
@@ -243,7 +262,31 @@ impl TextEvidence {
     /// Returns the one reading of the values that are no words.
     pub(crate) fn local_reading(&self) -> Option<Reading> {
         let is_local = |kind: &&Candidate| kind.lead >= 0 && kind.example.is_some() && kind.with_unit.is_none();
-        self.candidates().into_iter().find(is_local)?.reading()
+        self.candidates().into_iter().find(is_local)?.reading().filter(|_| self.open_date_form().is_none())
+    }
+
+    /// Returns the reading for a type that the query gives, if the decoder could not read the column's values itself.
+    pub(super) fn reading_as(&self, given: &DataType, options: &CsvOptions) -> Option<Reading> {
+        let has_format = options.date.is_some() || options.timestamp.is_some();
+        let is_readable = match given {
+            DataType::Float64 | DataType::Decimal128(..) | DataType::Decimal256(..) => true,
+            DataType::Date32 | DataType::Timestamp(TimeUnit::Microsecond | TimeUnit::Nanosecond, None) => !has_format,
+            _ => false,
+        };
+        let kind = if given.is_numeric() { &self.numbers } else { &self.dates };
+        let has_gaps = self.has_placeholders && given.is_decimal() && kind.word.is_none();
+        let reading =
+            self.local_reading().or_else(|| kind.reading().filter(|_| has_gaps && kind.with_unit.is_none()))?;
+        let is_of_kind =
+            !matches!(reading.data_type, DataType::Time64(_)) && reading.data_type.is_numeric() == given.is_numeric();
+        (is_readable && is_of_kind).then(|| Reading { data_type: given.clone(), ..reading })
+    }
+
+    /// Returns the evidence for the dates of one form, if only those of another form have shown the order.
+    fn open_date_form(&self) -> Option<Candidate> {
+        let is_shown = self.dates.preferred.is_none() && self.dates.spellings.len() == 1;
+        let (example, orders) = self.date_forms.values().find(|(_, orders)| is_shown && orders.len() > 1)?;
+        Some(Candidate { spellings: orders.clone(), example: Some(example.clone()), ..self.dates.clone() })
     }
 
     fn candidates(&self) -> [&Candidate; 3] {
@@ -355,6 +398,8 @@ mod tests {
             (&["1.250,40", "9"], "DOUBLE"),
             (&["15/01/26", "16/01/26"], "undecided"),
             (&["01/22/2025", "23/01/2025"], "undecided"),
+            (&["20.02.2026", "02/03/2026"], "undecided"),
+            (&["20.02.2026", "02/03/2026", "20/03/2026"], "DATE"),
             (&["1,234", "7"], "undecided"),
             (&["$8.00"], "undecided"),
             (&["1", "2", "3", "40", "error"], "undecided"),

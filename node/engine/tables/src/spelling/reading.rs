@@ -24,7 +24,7 @@ pub struct Reading {
 
 impl Reading {
     /// Returns the values of texts, and the rows of the texts that do not fit. Those and placeholders are NULL.
-    pub(super) fn read(&self, texts: &StringViewArray) -> (ArrayRef, Vec<usize>) {
+    pub(crate) fn read(&self, texts: &StringViewArray) -> (ArrayRef, Vec<usize>) {
         let exact_micros = |time: &NaiveDateTime| time.nanosecond().is_multiple_of(1_000);
         match &self.data_type {
             DataType::Int64 => self.each::<Int64Type>(texts, integer),

@@ -139,7 +139,9 @@ pub(super) fn sample(
 
 /// Begins the evidence for a text column of a file.
 pub(super) fn new_evidence(dialect: &CsvDialect, told: &CsvOptions) -> TextEvidence {
-    TextEvidence::new(told, told.decimal.or(dialect.evident_decimal()))
+    let mut evidence = TextEvidence::new(told, told.decimal.or(dialect.evident_decimal()));
+    evidence.delimiter = dialect.delimiter;
+    evidence
 }
 
 /// The type inferred for a column so far.

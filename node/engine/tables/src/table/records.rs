@@ -175,7 +175,7 @@ pub(super) async fn open(
     let splits = opened.iter().flat_map(|file| file.splits.iter().copied()).collect();
     let scan_format = ScanFormat::Records { reader, files };
     guesses.computed = ComputedColumns::of_files(&schema, opened.iter().map(|file| &file.schema));
-    let evidence = collect_evidence(table, &schema, &mut opened, reader == RecordFormat::Json);
+    let evidence = collect_evidence(table, (&schema, &guesses.told), &mut opened, reader == RecordFormat::Json);
     guesses.text_fallbacks = opened.into_iter().flat_map(|file| file.text_fallbacks).collect();
     guesses.text_fallbacks.extend(table.corrections.iter().flat_map(|correction| correction.text_fallbacks.clone()));
     let (snapshots, paths) = (table.snapshots.clone(), PathColumns::default());
@@ -189,12 +189,12 @@ pub(super) async fn open(
 /// Merges what the files show about each text of the table, also those files in which it has another type.
 fn collect_evidence(
     table: &TableSnapshot,
-    schema: &Schema,
+    (schema, told): (&Schema, &[String]),
     opened: &mut [SampledFile],
     is_json: bool,
 ) -> TableEvidence {
     let (options, mut evidence) = (&table.reference.options.csv, TableEvidence::default());
-    let texts = leaves(schema).into_iter().filter(|(.., of)| of.is_string() || of.is_decimal());
+    let texts = leaves(schema).into_iter().filter(|(_, path, of)| of.is_string() || told.contains(&path[0]));
     let texts: BTreeSet<LeafPath> = texts.map(|(_, path, _)| path).collect();
     for (at, (snapshot, file)) in table.snapshots.iter().zip(opened).enumerate() {
         let mut types: BTreeMap<_, _> = leaves(&file.schema).into_iter().map(|(_, path, of)| (path, of)).collect();

@@ -29,6 +29,7 @@ impl OpenTable {
             columns: encode_schema(&as_decoded(&columns, &self.guesses.scanned_texts)).map_err(planning_error)?,
             told: self.guesses.told.clone(),
             unseen: self.guesses.unseen.clone(),
+            texts: self.guesses.scanned_texts.clone(),
         };
         let mut files = files.clone();
         for file in &mut files {
