@@ -56,7 +56,8 @@ async fn a_column_widens_for_a_value_that_no_sample_saw() {
         ("0.5", "SELECT count(*), sum(v) FROM 'b/t.csv'", "400000,2799993.5"),
         ("01220", "SELECT v FROM 'b/t.csv' WHERE id = 120000 OR id = 5 ORDER BY id DESC", "01220"),
         ("14857091259186476033", "SELECT v FROM 'b/t.csv' WHERE id = 120000", "14857091259186476033"),
-        ("N/A", "SELECT v FROM 'b/t.csv' WHERE id = 120000", "N/A"),
+        ("lost", "SELECT v FROM 'b/t.csv' WHERE id = 120000", "lost"),
+        ("N/A", "SELECT count(v), sum(v) FROM 'b/t.csv'", "399999,2799993"),
         ("", "SELECT count(*), sum(v) FROM 'b/t.csv' WHERE v IS NOT NULL", "399999,2799993"),
     ] {
         let mesh = Mesh::with(2, |config| EngineConfig { scan_bytes_target: 1 << 20, ..config });
@@ -190,14 +191,14 @@ async fn a_reader_does_as_it_is_told() {
 #[tokio::test]
 async fn a_column_that_is_text_for_one_value_says_so_where_numbers_are_wanted() {
     for (text, line) in [
-        ("code,n\n01,1\n2,N/A\n".to_owned(), 3),
-        ("code,n\n01,N/A\n2,5\n".to_owned(), 2),
-        (String::from_utf8(with_odd(400_000, &[(120_000, "N/A")])).unwrap().replace("id,v", "id,n"), 120_002),
+        ("code,n\n01,1\n2,lost\n".to_owned(), 3),
+        ("code,n\n01,lost\n2,5\n".to_owned(), 2),
+        (String::from_utf8(with_odd(400_000, &[(120_000, "lost")])).unwrap().replace("id,v", "id,n"), 120_002),
     ] {
         let error = refusal(&[("b/t.csv", text.as_bytes())], "SELECT sum(n), max(1) FROM 'b/t.csv'").await;
         let Error::BadData { what, hint, .. } = &error else { panic!("{error:?}") };
-        assert!(what.starts_with(&format!("line {line}: 'N/A' in column 'n' is no BIGINT")), "{error:?}");
-        assert!(hint.contains("nullstr => 'N/A'") && hint.contains("try_cast(n AS BIGINT)"), "{error:?}");
+        assert!(what.starts_with(&format!("line {line}: 'lost' in column 'n' is no BIGINT")), "{error:?}");
+        assert!(hint.contains("nullstr => 'lost'") && hint.contains("try_cast(n AS BIGINT)"), "{error:?}");
     }
 }
 

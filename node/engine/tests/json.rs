@@ -90,7 +90,7 @@ async fn values_that_no_sample_had_widen_their_columns() {
         "b/t.jsonl",
         format!("{rows}{{\"id\": 7, \"v\": 0.5, \"late\": 10, \"o\": {{\"n\": \"x\"}}}}\n{{\"late\": 9}}\n{end}"),
     );
-    let sql = "SELECT sum(v), max(late), max(o['n']) FROM 'b/t.jsonl'";
+    let sql = "SELECT sum(v), max(late), max(o['n']::VARCHAR) FROM 'b/t.jsonl'";
     assert_eq!(answer(&mesh, sql).await, "180000.5,10,x");
 }
 

@@ -155,7 +155,7 @@ async fn only_a_bare_rank_over_a_variable_and_a_division_by_an_estimate_have_fra
 async fn a_stored_rank_divides_as_an_unsigned_integer() {
     let mesh = mesh();
     mesh.lines("COPY (SELECT row_number() OVER () AS place FROM range(1)) TO 'b/ranks.parquet'").await;
-    assert_eq!(mesh.lines("SELECT place / 2, place::BIGINT / 2 FROM 'b/ranks.parquet'").await, ["0.5000,0"]);
+    assert_eq!(mesh.lines("SELECT place / 2, place::BIGINT / 2 FROM 'b/ranks.parquet'").await, ["0.5,0"]);
 }
 
 #[tokio::test]

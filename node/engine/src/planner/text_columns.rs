@@ -191,7 +191,14 @@ impl TextColumns {
                 let (column, members) =
                     text.path.split_first().filter(|_| text.path.iter().all(|it| names(sql, it)))?;
                 let expected = with_leaf_type(schema.field_with_name(column).ok()?.data_type(), members, leaf);
-                Some(Suspect { table, column, expected, cause: Ok(refusal) })
+                // The word that has made a column of numbers text is reported with its line.
+                let word = findings.fallbacks.iter().find(|it| match &text.meaning {
+                    TextMeaning::Undecided { partial_reading: Some(reading), is_storable: true, .. } => {
+                        it.column == *column && members.is_empty() && !reading.fits(&it.value)
+                    }
+                    _ => false,
+                });
+                Some(Suspect { table, column, expected, cause: word.map_or(Ok(refusal), Err) })
             });
             let fallbacks = findings.fallbacks.iter().filter(|it| names(sql, &it.column)).map(|fallback| Suspect {
                 table,

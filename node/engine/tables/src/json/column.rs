@@ -7,11 +7,11 @@ use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
 
 use arrow::array::{
-    ArrayRef, BooleanArray, BooleanBufferBuilder, Decimal128Array, Float64Array, Int64Array, ListArray, StringArray,
-    StructArray,
+    Array, ArrayRef, BooleanArray, BooleanBufferBuilder, Decimal128Array, Float64Array, Int64Array, ListArray,
+    StringArray, StructArray,
 };
 use arrow::buffer::{Buffer, NullBuffer, OffsetBuffer};
-use arrow::compute::{CastOptions, cast_with_options};
+use arrow::compute::{CastOptions, cast, cast_with_options};
 use arrow::datatypes::{DataType, FieldRef, Fields};
 use arrow::error::ArrowError;
 use shoal_arrow::value_size::slot_bytes;
@@ -31,6 +31,8 @@ const KNOWN_NAME_BYTES_MAX: usize = 1 << 8;
 ///
 /// A text column accepts any value as written. Other columns accept only values that they can return unchanged.
 struct JsonColumn {
+    /// Whether a text that its cast would refuse is a misfit at once, so that its row can be skipped.
+    checks_casts: bool,
     /// The validity bitmap: false for null.
     valid: BooleanBufferBuilder,
     values: JsonValues,
@@ -123,10 +125,19 @@ impl JsonColumn {
             _ => JsonValues::Text(Vec::new(), vec![0]),
         };
         Self {
+            checks_casts: false,
             valid: BooleanBufferBuilder::new(0),
             values,
             data_type: data_type.clone(),
             slot_bytes: slot_bytes(data_type),
+        }
+    }
+
+    fn check_casts(&mut self) {
+        match &mut self.values {
+            JsonValues::List(_, items, _) => items.check_casts(),
+            JsonValues::Struct(_, members) => members.check_casts(),
+            _ => self.checks_casts = !self.data_type.is_string(),
         }
     }
 
@@ -178,6 +189,7 @@ impl JsonColumn {
         {
             values.push(value);
         } else if let JsonValues::Text(bytes, ends) = &mut self.values
+            && !self.checks_casts
             && let Some(value) = text.usual(usual::text)
         {
             bytes.extend_from_slice(value);
@@ -212,10 +224,17 @@ impl JsonColumn {
                 values.push(float(number).ok_or_else(|| misfit(number))?);
             }
             (JsonValues::Text(bytes, ends), _) => {
+                let start = bytes.len();
                 if peek == JsonType::String {
                     bytes.extend_from_slice(text.string()?.as_bytes());
                 } else {
                     bytes.extend_from_slice(text.raw()?.as_bytes());
+                }
+                if self.checks_casts {
+                    let value = String::from_utf8_lossy(&bytes[start..]);
+                    if cast(&StringArray::from(vec![&*value]), &self.data_type).is_ok_and(|it| it.is_null(0)) {
+                        return Err(misfit(&value));
+                    }
                 }
                 ends.push(end(bytes.len())?);
             }
@@ -266,6 +285,11 @@ impl JsonColumn {
 }
 
 impl MemberColumns {
+    /// Makes a value that is not of a given type a misfit of its row. Otherwise it fails its whole batch, which is faster.
+    pub(crate) fn check_casts(&mut self) {
+        self.columns.iter_mut().for_each(JsonColumn::check_casts);
+    }
+
     /// Makes the top-level columns. Those for which `is_unseen` is true accept only nulls.
     pub(crate) fn of_rows(fields: &Fields, wanted: &NewMembers, is_unseen: impl Fn(&str) -> bool) -> Self {
         Self::with(fields, UnknownMembers::Rows { wanted: wanted.clone(), found: IndexMap::new() }, is_unseen)

@@ -72,9 +72,7 @@ impl JsonDecode {
         let unseen = scan.unseen.clone();
         Ok(Self {
             objects: ObjectFinder::default(),
-            members: MemberColumns::of_rows(schema.fields(), &scan.new_members, |name| {
-                unseen.iter().any(|column| column == name)
-            }),
+            members: member_columns(&schema, &scan.new_members, &unseen, drops),
             schema,
             told: scan.told.clone(),
             unseen,
@@ -239,8 +237,7 @@ impl JsonDecode {
         fields[column] = Arc::new(Field::new(name, wider, true));
         self.schema = Arc::new(Schema::new(fields));
         self.note_new_members();
-        let is_unseen = |name: &str| self.unseen.iter().any(|column| column == name);
-        self.members = MemberColumns::of_rows(self.schema.fields(), &self.new_members, is_unseen);
+        self.members = member_columns(&self.schema, &self.new_members, &self.unseen, self.drops);
         (self.rows, self.bytes, self.decoded_bytes) = (0, 0, 0);
         Ok(Ok(()))
     }
@@ -282,6 +279,14 @@ impl JsonDecode {
         let hint = "JSON has objects one after the other, or one array of them; read_text gives the lines as they are";
         BadRecord::new(self.lines + newlines(&text[..at.min(text.len())]), what, hint).into()
     }
+}
+
+fn member_columns(schema: &Schema, new: &NewMembers, unseen: &[String], drops: bool) -> MemberColumns {
+    let mut members = MemberColumns::of_rows(schema.fields(), new, |name| unseen.iter().any(|column| column == name));
+    if drops {
+        members.check_casts();
+    }
+    members
 }
 
 fn describe(read_error: JsonReadError) -> (String, usize) {
