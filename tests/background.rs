@@ -45,7 +45,7 @@ fn two_commands_on_two_machines_make_a_mesh_that_outlives_them_until_told() {
     assert_eq!(said(&["cat"], shoal(&first, &["cat", "b/x"])), "x");
 
     said(&["down"], shoal(&second, &["down"]));
-    assert!(complained(3, &["status"], shoal(&second, &["status"])).contains("no peer runs here"));
+    assert!(complained(3, &["status"], shoal(&second, &["status"])).contains("is down"));
     said(&["down"], shoal(&second, &["down"]));
     said(&["up"], up(&second, &[]));
     let status = said(&["status"], shoal(&second, &["status", "--json"]));

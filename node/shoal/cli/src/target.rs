@@ -65,14 +65,15 @@ impl Target {
         }
         let home = Home::locate(self.dir.as_deref())?;
         refuse_library_peer(&home)?;
-        match home.read_peer_file() {
-            Some(peer) => local_client(&home, &peer.gateway),
-            None => Err(Failure::mesh(
-                format!("no peer runs here: there is no '{}'", home.peer_file().display()),
-                "start one with: shoal up, name one with --peer HOST:PORT, or: shoal login https://HOST:PORT; \
-                 for a mesh of Rust programs, start a guest: shoal up -d --guest --invite",
-            )),
+        if let Some(peer) = home.read_peer_file() {
+            return local_client(&home, &peer.gateway);
         }
+        let (what, remedy) = self.missing_peer(&home).unwrap_or_else(|| {
+            let remedy = "start one with: shoal up, name one with --peer HOST:PORT, or: shoal login https://HOST:PORT; \
+                          for a mesh of Rust programs, start a guest: shoal up -d --guest --invite";
+            (format!("no peer runs here: there is no '{}'", home.peer_file().display()), remedy.to_owned())
+        });
+        Err(Failure::mesh(what, remedy))
     }
 
     /// Like [`Target::client`], for a command about the peer itself. No other takes its place, except under a login.
@@ -99,8 +100,14 @@ impl Target {
             return Ok(Some(client));
         }
         let Ok(home) = Home::locate(self.dir.as_deref()) else { return Ok(None) };
+        let Some((what, remedy)) = self.missing_peer(&home) else { return Ok(None) };
+        Err(Failure::mesh(what, format!("{remedy}; to work on this machine's files instead, {local_way}")))
+    }
+
+    /// Says why no peer answers in a directory, and the remedy. `None` if nothing names it, and no peer has run there.
+    fn missing_peer(&self, home: &Home) -> Option<(String, String)> {
         let dir = home.dir().display();
-        let (what, remedy) = if home.library_peer().is_some() {
+        Some(if home.library_peer().is_some() {
             (format!("the peer in '{dir}' is a Rust program, which has no gateway"), home.guest_hint())
         } else if home.has_identity() {
             (format!("the peer in '{dir}' is down"), format!("start it with: shoal up -d{}", home.dir_option()))
@@ -109,9 +116,8 @@ impl Target {
             let remedy = format!("check {source}, or start one with: shoal up -d{}", home.dir_option());
             (format!("no peer has run in '{dir}'"), remedy)
         } else {
-            return Ok(None);
-        };
-        Err(Failure::mesh(what, format!("{remedy}; to work on this machine's files instead, {local_way}")))
+            return None;
+        })
     }
 
     /// Like [`Target::mesh`], for a command with the option `--local`.
@@ -220,7 +226,7 @@ mod tests {
     fn no_peer_anywhere_is_a_trouble_of_the_mesh_with_a_way_out() {
         let target = Target { peer: None, dir: Some("/no/such/dir".into()), ..Target::default() };
         let Err(Failure::Message { code: 3, hint, .. }) = target.client() else { panic!("not told") };
-        assert!(hint.contains("shoal up"), "{hint}");
+        assert!(hint.contains("shoal up -d --dir /no/such/dir"), "{hint}");
         assert!(target.client_if_any().unwrap().is_none());
     }
 }

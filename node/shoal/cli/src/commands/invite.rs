@@ -34,7 +34,10 @@ impl InviteArgs {
         let nobody = || {
             Failure::mesh(
                 format!("no peer runs here: there is no '{}'", home.peer_file().display()),
-                "an invite says where the mesh is: start a peer with shoal up, or name its directory with --dir",
+                format!(
+                    "an invite says where the mesh is: start a peer with shoal up{}, or name its directory with --dir",
+                    home.dir_option()
+                ),
             )
         };
         let peer = home.running_peer().ok_or_else(nobody)?;
