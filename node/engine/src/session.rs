@@ -29,7 +29,7 @@ use crate::config::EngineConfig;
 use crate::front_end::text_cast_functions;
 use crate::planner::{CancellableRule, PipePlanner};
 use crate::task::TaskMemory;
-use crate::writer::{assign_function, single_match_function, z_order_function};
+use crate::writer::{assign_function, single_match_function, stored_function, z_order_function};
 
 /// A join's build side up to this size is broadcast instead of shuffling both sides. Each peer builds its hash table
 /// once.
@@ -192,7 +192,13 @@ pub(crate) fn task_context(settings: SessionConfig, env: Arc<RuntimeEnv>) -> Tas
 fn register_functions(state: &mut SessionState) {
     shoal_optimizer::register(state);
     crate::postgres::register(state);
-    let of_writers = [assign_function(), crate::writer::load_function(), single_match_function(), z_order_function()];
+    let of_writers = [
+        assign_function(),
+        crate::writer::load_function(),
+        single_match_function(),
+        stored_function(),
+        z_order_function(),
+    ];
     for function in shoal_tables::functions().chain(of_writers).chain(text_cast_functions()) {
         // Registering fails only where functions cannot be registered at all.
         let _ = state.register_udf(function);

@@ -122,7 +122,7 @@ pub use table_name::{
 };
 pub use table_refs::{TableRef, changed_appends, table_refs};
 pub use table_statement::keys::{DeclaredIdentity, DeclaredKey, DeclaredKeyKind};
-pub use table_statement::on_conflict::{ConflictKeys, ConflictTarget, OnConflict};
+pub use table_statement::on_conflict::{ComputedColumn, ConflictKeys, ConflictTarget, OnConflict};
 pub use table_statement::{
     AlterSource, AlterTable, AssignedColumn, CloneTable, ColumnSource, CopyTo, CreateLive, CreateTable, CreateView,
     DeclaredCheck, DeclaredColumns, DeclaredRules, Dependents, DropKind, DropNames, IfExists, Insert, InsertColumns,

@@ -12,6 +12,7 @@ use crate::catalog::CatalogTable;
 use crate::front_end::ChangeShape;
 use crate::planner::FileSelection;
 use crate::postgres::never_rounds;
+use crate::writer::computed_columns;
 
 /// Returns the columns of each key that an `ON CONFLICT` is about. It may be none if the clause names none.
 pub(super) fn conflict_keys(
@@ -45,7 +46,8 @@ pub(super) async fn plan(
     let schema = table.snapshot.metadata.schema()?;
     let is_converted = |field: &Field| !field.data_type().is_nested() && !never_rounds(field);
     let types = schema.fields().iter().map(|it| is_converted(it).then(|| it.data_type().to_string()));
-    let conflict = ConflictKeys { keys, sources: mapping.sources, types: types.collect(), width };
+    let computed = computed_columns(&table.snapshot.metadata, &keys.concat(), &mapping.sources)?;
+    let conflict = ConflictKeys { keys, sources: mapping.sources, types: types.collect(), computed, width };
     let definition = TargetDefinition { conflict: Some(conflict), ..definition };
     let shape = ChangeShape::of(&*insert.as_merge(&definition)?);
     table.snapshot.check_writable(shape.removes_rows)?;

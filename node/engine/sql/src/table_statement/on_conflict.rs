@@ -61,8 +61,21 @@ pub struct ConflictKeys {
     pub sources: Vec<Option<usize>>,
     /// For each column of the table, its type as Arrow prints it; `None` leaves the conversion to the MERGE.
     pub types: Vec<Option<String>>,
+    /// For each column of the table, how the writer computes it; `None` if its value may be taken as it is.
+    pub computed: Vec<Option<ComputedColumn>>,
     /// The number of the query's columns.
     pub width: usize,
+}
+
+/// The arguments of [`RowAction::STORED`] for a generated column, or for one whose type normalizes its values.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ComputedColumn {
+    /// The rules, as the engine encodes them.
+    pub rules: String,
+    /// Its type, as Arrow prints it.
+    pub data_type: String,
+    /// The columns that the rules read.
+    pub inputs: Vec<String>,
 }
 
 impl StatementParser {
@@ -102,7 +115,7 @@ impl Insert {
         let (clause, conflict) = self.on_conflict.as_ref().zip(target.conflict.as_ref()).ok_or_else(no_upsert)?;
         let (name, excluded) = (last_of(&clause.qualifier), Ident::new(EXCLUDED));
         let first_key = conflict.keys.first().ok_or_else(no_upsert)?;
-        let mut rows = self.proposed_rows(target, conflict)?;
+        let mut rows = as_stored(self.proposed_rows(target, conflict)?, target, conflict);
         if clause.update.is_none() {
             rows = without_repeated_keys(without_stored_keys(rows, &conflict.keys), &conflict.keys);
         }
@@ -145,6 +158,21 @@ impl Insert {
         let rows = derived_table(self.query.clone(), TableAlias { columns: columns.collect(), ..alias(given.clone()) });
         Ok(as_excluded(select(items, vec![alone(rows)], None, Vec::new())))
     }
+}
+
+/// Gives the new rows the values that they will be stored with, so that their keys can be compared.
+fn as_stored(rows: TableFactor, target: &TargetDefinition, conflict: &ConflictKeys) -> TableFactor {
+    if conflict.computed.iter().all(Option::is_none) {
+        return rows;
+    }
+    let of = |name: &String| column(&Ident::new(EXCLUDED), name);
+    let stored = |ComputedColumn { rules, data_type, inputs }: &ComputedColumn| {
+        let typed = call("arrow_cast", vec![text(None), text(Some(data_type))]);
+        call(RowAction::STORED, [text(Some(rules)), typed].into_iter().chain(inputs.iter().map(of)).collect())
+    };
+    let columns = target.columns.iter().zip(&conflict.computed);
+    let items = columns.map(|(it, computed)| named(computed.as_ref().map_or_else(|| of(&it.name), stored), &it.name));
+    as_excluded(select(items.collect(), vec![alone(rows)], None, Vec::new()))
 }
 
 /// Leaves out the rows that conflict with the table. With one key, the join of the MERGE does that.

@@ -58,6 +58,8 @@ impl RowAction {
     /// `assign(value, column, name)` converts a value to the type of a column, or fails with the name.
     pub const ASSIGN: &str = "__shoal_assign";
 
+    /// `stored(rules, column, values…)` computes a column of a new row from some of its values, as the writer will.
+    pub const STORED: &str = "__shoal_stored";
     /// `single_match(action, rank)` gives the action for the match of a row with this rank, or fails if it has two.
     pub const SINGLE_MATCH: &str = "__shoal_single_match";
 }
