@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Spanned,
+    Value,
 };
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Span;
@@ -18,7 +19,7 @@ use crate::dialect::ShoalDialect;
 use crate::session::SessionSettings;
 use crate::table_statement::cast;
 use crate::unsupported::SCALAR;
-use crate::walk::{count_expressions, rewrite_expressions};
+use crate::walk::{any_expression, count_expressions, rewrite_expressions};
 use crate::{limits, tree};
 
 /// The calls that mean the same, and their meaning in Shoal's dialect.
@@ -278,6 +279,7 @@ fn rewrite_call(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
             change_arguments(call, |value| TypedRewrite::Output.mark(value));
             call.name = vec![Ident::new(name.replace("format", "pg_format"))].into();
         }
+        ("setval", [_, number] | [_, number, _]) => *expr = greatest_number(number)?,
         ("regexp_matches", _) => {
             let hint = "regexp_match gives the groups of the first match, and regexp_extract_all every match";
             return Err(Error::not_supported("regexp_matches is not supported", hint));
@@ -285,6 +287,23 @@ fn rewrite_call(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
         _ => {}
     }
     Ok(())
+}
+
+/// Returns the result of a `setval` that moves a sequence behind a column's `max`. Identity columns do that themselves.
+fn greatest_number(number: &Expr) -> Result<Expr> {
+    let is_max = |part: &Expr| matches!(part, Expr::Function(call) if tree::function_name(call) == "max");
+    let is_offset = |part: &Expr| match part {
+        Expr::Value(literal) => match &literal.value {
+            Value::Number(digits, _) => !matches!(digits.as_str(), "0" | "1"),
+            other => matches!(other, Value::Placeholder(_)),
+        },
+        _ => false,
+    };
+    if any_expression(number, is_max) && !any_expression(number, is_offset) {
+        return Ok(cast(number.clone(), DataType::BigInt(None)));
+    }
+    let hint = "new numbers always exceed those of the table; to skip more, say ALTER TABLE … ALTER … RESTART WITH n";
+    Err(Error::not_supported("setval to another number than the column's max is not supported", hint))
 }
 
 /// `make_interval(days => n, mins => 5)` is `to_days(n) + to_minutes(5)`.
