@@ -46,6 +46,16 @@ def test_a_frame_creates_extends_and_replaces_a_table(session: Any, table: str) 
     assert session.ls("shoal-frames/") == []
 
 
+def test_a_replaced_table_keeps_its_keys(session: Any, table: str) -> None:
+    session.sql(f"CREATE TABLE {table} (id INT PRIMARY KEY, n INT)")
+    session.put({"city": ["Oslo"], "id": [1]}, table=table, mode="replace", partition_by="city")
+    with pytest.raises(shoal.Error, match="duplicate key"):
+        session.put({"id": [2, 2]}, table=table, mode="replace")
+    with pytest.raises(shoal.Error, match="lack the column id"):
+        session.put({"other": [2]}, table=table, mode="replace")
+    assert rows(session, table) == [("Oslo", 1)]
+
+
 def test_a_file_of_this_machine_becomes_a_table(session: Any, table: str, folder: Path) -> None:
     file = folder / "it's [1].v2.csv"
     file.write_text("id;fare\n1;2,5\n")

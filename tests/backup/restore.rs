@@ -69,6 +69,30 @@ fn the_contents_of_a_snapshot_are_listed_without_a_mesh() {
 }
 
 #[test]
+fn a_foreign_key_is_restored_only_with_both_of_its_tables_and_guards_their_files() {
+    let mesh = Mesh::of(1);
+    let (peer, folder) = (&mesh.peers[0], mesh.path("saved"));
+    peer.ok(&["sql", "CREATE TABLE k.p (id INT PRIMARY KEY) AS VALUES (1)"]);
+    peer.ok(&["sql", "CREATE TABLE k.c (id INT REFERENCES k.p) AS VALUES (1)"]);
+    peer.ok(&["backup", &folder]);
+    assert!(peer.fails(1, &["rm", "-r", "k/p"]).contains("foreign key"));
+    assert!(peer.fails(1, &["mv", "-r", "k/c", "k/d"]).contains("foreign key"));
+
+    peer.ok(&["restore", &folder, "--only", "k/p", "--as", "k/p_then"]);
+    peer.ok(&["sql", "DROP TABLE k.p_then"]);
+    peer.ok(&["restore", &folder, "--only", "k", "--as", "whole"]);
+    for statement in ["INSERT INTO k.c VALUES (9)", "DELETE FROM whole.p"] {
+        assert!(peer.fails(1, &["sql", statement]).contains("foreign key"));
+    }
+    peer.ok(&["rm", "-r", "whole"]);
+
+    peer.ok(&["rm", "-r", "--force", "k/c"]);
+    peer.ok(&["sql", "DELETE FROM k.p"]);
+    assert_eq!(peer.json(&["restore", &folder, "--only", "k/c", "--json"])["detached_tables"], Value::from(["k/c"]));
+    assert!(peer.ok(&["sql", "SHOW CREATE TABLE k.c"]).contains("NOT ENFORCED"));
+}
+
+#[test]
 fn an_unreadable_chunk_costs_only_the_objects_that_have_it() {
     let mesh = Mesh::of(1);
     let (peer, folder) = (&mesh.peers[0], mesh.path("saved"));

@@ -139,6 +139,16 @@ impl Mesh {
         self.objects.files.lock().unwrap().remove(name);
     }
 
+    /// Copies all objects below a folder, as `shoal cp -r` does.
+    pub(super) fn copy_folder(&self, from: &str, to: &str) {
+        let mut files = self.objects.files.lock().unwrap();
+        for (name, manifest) in files.clone() {
+            if let Some(path) = name.strip_prefix(from) {
+                files.insert(format!("{to}{path}"), manifest);
+            }
+        }
+    }
+
     /// Makes a later call to the store take effect and report a timeout.
     pub(super) fn fail_after(&self, calls: usize) {
         self.objects.fail_after(calls);

@@ -21,6 +21,9 @@ Mode = Literal["create", "append", "replace"]
 #: The name of a frame in the statement that stores it.
 _FRAME = "frame"
 
+#: Makes a replaced table keep its keys.
+_KEEP_KEYS = "TBLPROPERTIES ('shoal.keepKeys' = 'true')"
+
 
 class Target:
     """A table that gets rows, and what becomes of those that it has."""
@@ -50,7 +53,7 @@ class Target:
         if self._mode == "create":
             return run(f"CREATE TABLE {definition}")
         if self._mode == "replace":
-            return run(f"CREATE OR REPLACE TABLE {definition}")
+            return run(f"CREATE OR REPLACE TABLE {self._name}{partitions} {_KEEP_KEYS} AS\n{query}")
         insert = f"INSERT INTO {self._name} BY NAME\n{query}"
         try:
             return run(insert)

@@ -57,6 +57,9 @@ pub struct IdentityColumn {
     /// The id of its sequence.
     pub sequence: String,
     pub start: i64,
+    /// The first number of the present sequence, if `RESTART WITH` has chosen one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart: Option<i64>,
     /// Whether writers may not give it values.
     pub is_always: bool,
 }
@@ -115,7 +118,7 @@ impl TableMetadata {
     /// Gives the identity columns new sequences. `id` is unique to the statement.
     pub fn restart_identity_columns(&mut self, id: &str) -> Result<()> {
         let mut columns = self.identity_columns()?;
-        columns.iter_mut().for_each(|it| it.sequence = uuid_of(&format!("{id}{}", it.sequence)));
+        columns.iter_mut().for_each(|it| (it.sequence, it.restart) = (uuid_of(&format!("{id}{}", it.sequence)), None));
         self.set_identity_columns(&columns);
         Ok(())
     }

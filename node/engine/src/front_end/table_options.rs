@@ -18,6 +18,8 @@ pub struct TableOptions {
     pub widens_columns: bool,
     /// Whether a table whose columns are replaced keeps its comment and its properties.
     pub keeps_properties: bool,
+    /// Whether a table whose columns are replaced loses its keys, as by `CREATE OR REPLACE TABLE`.
+    pub drops_keys: bool,
     /// This and the next three define a table that is created or replaced.
     pub comment: Option<String>,
     pub properties: BTreeMap<String, String>,

@@ -180,9 +180,18 @@ impl TableChange {
     fn duplicate(&self, key: &TableKey, value: &str) -> Error {
         let (constraint, columns) = (self.after.describe(key), key.columns.join(", "));
         let what = format!("a duplicate key violates {constraint}: ({columns}) = ({value})");
-        let hint = match self.before.as_ref().is_some_and(|before| before.key(&key.id).is_none()) {
-            true => "nothing was changed; DELETE or UPDATE the duplicates first",
-            false => "nothing was changed; leave such rows out, or say INSERT … ON CONFLICT",
+        let hint = if self.before.as_ref().is_some_and(|before| before.key(&key.id).is_none()) {
+            "nothing was changed; DELETE or UPDATE the duplicates first".to_owned()
+        } else if self.transaction.progress.is_some() {
+            format!(
+                "a sink cannot go on until you DELETE the table's row with that key, or say {}; \
+                 the sink of a source with a PRIMARY KEY replaces rows instead",
+                self.after.drop_statement(key)
+            )
+        } else if self.transaction.metadata.is_some() && !self.transaction.removed.is_empty() {
+            format!("nothing was changed; leave such rows out, or first say {}", self.after.drop_statement(key))
+        } else {
+            "nothing was changed; leave such rows out, or say INSERT … ON CONFLICT".to_owned()
         };
         Error::invalid(what, hint).with_code(ErrorCode::UniqueViolation)
     }

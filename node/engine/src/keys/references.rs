@@ -56,7 +56,8 @@ impl KeyGuard<'_> {
                 continue;
             }
             let Some((parent, parent_key)) = self.parent_of(&child.name.folder, key).await? else {
-                if !is_new && new_keys.find(&self.reader, Search::Any).await?.is_none() {
+                let is_detached = self.is_detached((&child.name.folder, &child.keys), key).await?;
+                if !is_new && (is_detached || new_keys.find(&self.reader, Search::Any).await?.is_none()) {
                     continue;
                 }
                 let what = format!("{} references a table or a key that no longer exists", child.describe(key));

@@ -1,6 +1,7 @@
 //! Finds the tables that foreign keys connect.
 //!
-//! A foreign key names the id of its parent's key. Links tell in which folders to look for that id, and for children.
+//! A foreign key names the id of its parent's key. Copies of a table have the same ids, so the two folders must also
+//! link to each other.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -144,16 +145,35 @@ impl KeyGuard<'_> {
             let key = table.as_ref()?.key(id)?.clone();
             Some((table?, key))
         };
-        let declared = reference.declared_parent(child);
-        if let Some(found) = with_key(self.open(&declared).await?) {
-            return Ok(Some(found));
-        }
-        for name in self.neighbours(child).await?.iter().filter(|name| **name != declared) {
-            if let Some(found) = with_key(self.open(name).await?) {
+        let (declared, mut names) = (reference.declared_parent(child), self.linked_by(child, key).await?);
+        names.extend((declared == child).then(|| child.to_owned()));
+        names.sort_by_key(|name| *name != declared);
+        for name in names {
+            if let Some(found) = with_key(self.open(&name).await?) {
                 return Ok(Some(found));
             }
         }
         Ok(None)
+    }
+
+    /// Whether a foreign key was copied or restored without its parent. It is not enforced then.
+    pub(crate) async fn is_detached(&self, (child, keys): (&str, &[TableKey]), key: &TableKey) -> Result<bool> {
+        let has_other_parent = key.referenced_id().is_some_and(|id| keys.iter().all(|own| own.id != id));
+        Ok(has_other_parent && self.linked_by(child, key).await?.is_empty())
+    }
+
+    /// Returns the keys of a table as users see them: a detached foreign key is `NOT ENFORCED`.
+    pub(crate) async fn current_keys(catalog: &Catalog<'_>, name: &str, stored: &[TableKey]) -> Result<Vec<TableKey>> {
+        let (guard, mut keys) = (KeyGuard::of_planner(catalog)?, stored.to_vec());
+        for key in &mut keys {
+            match guard.is_detached((name, stored), key).await {
+                Ok(is_detached) => key.is_enforced &= !is_detached,
+                // The caller may not read the parent.
+                Err(error) if error.class() == ErrorClass::User => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(keys)
     }
 
     /// Returns the present names of the table and the columns that a foreign key references, if they can be found.
@@ -182,10 +202,18 @@ impl KeyGuard<'_> {
         let mut children = Vec::new();
         for name in self.neighbours(parent).await? {
             let Some(table) = self.open(&name).await? else { continue };
-            let references: Vec<_> = table.keys.iter().filter(is_reference).cloned().collect();
+            let mut references = Vec::new();
+            for key in table.keys.iter().filter(is_reference) {
+                let is_linked = name == parent || self.linked_by(parent, key).await?.contains(&name);
+                references.extend(is_linked.then(|| key.clone()));
+            }
             children.extend((!references.is_empty()).then_some((table, references)));
         }
         Ok(children)
+    }
+
+    async fn linked_by(&self, name: &str, key: &TableKey) -> Result<Vec<String>> {
+        if may_have_links(name) { self.log_of(name).folders_linked_by(key).await } else { Ok(Vec::new()) }
     }
 
     /// Returns a name and those that it is linked to.

@@ -16,6 +16,9 @@ use crate::catalog::CatalogEntry;
 use crate::planner::Sink;
 use crate::writer::{RowCounts, change_summary};
 
+/// The property by which a writer that only replaces rows and columns keeps the table's keys. It is not stored.
+const KEEP_KEYS: &str = "shoal.keepKeys";
+
 pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -> Result<JobPlan> {
     if create.adopts_files {
         return Box::pin(super::adopt_files::plan(request, create)).await;
@@ -53,6 +56,11 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
         return Err(Error::invalid(what, "give as many; they meet by position"));
     }
     let mut metadata = metadata(request, create, &schema)?;
+    if let Some(replaced) =
+        replaced.as_ref().filter(|_| create.properties.get(KEEP_KEYS).is_some_and(|it| it == "true"))
+    {
+        super::declared_keys::keep(request.name, &mut metadata, &replaced.metadata)?;
+    }
     if let Some(columns) = &create.columns {
         super::rules::declare_all(&mut metadata, request.name, columns).await?;
         Box::pin(super::declared_keys::declare(request, &mut metadata, columns)).await?;
@@ -87,7 +95,9 @@ pub(super) fn metadata(request: &StatementRequest<'_>, create: &CreateTable, sch
     let partition_columns = create.partition_columns.iter().map(as_declared).collect::<Result<_>>()?;
     let mut metadata = TableMetadata::new(&request.id, schema, partition_columns)?;
     metadata.comment.clone_from(&create.comment);
-    metadata.set_properties(&create.properties)?;
+    let mut properties = create.properties.clone();
+    properties.remove(KEEP_KEYS);
+    metadata.set_properties(&properties)?;
     Ok(metadata)
 }
 

@@ -6,7 +6,7 @@ use shoal_sql::{DeclaredColumns, DeclaredKey, DeclaredKeyKind, TableName, quoted
 use shoal_types::{Error, ErrorCode, Result, is_remote_url};
 
 use super::repeated::uuid_of;
-use super::request::StatementRequest;
+use super::request::{StatementRequest, find_column};
 use crate::catalog::Catalog;
 use crate::keys::{KeyGuard, compared_type};
 
@@ -33,7 +33,13 @@ pub(super) async fn declare(
         }
         require_values(table, std::slice::from_ref(&column))?;
         let sequence = uuid_of(format!("{} sequence {column}", request.id).as_bytes());
-        identities.push(IdentityColumn { column, sequence, start: identity.start, is_always: identity.is_always });
+        identities.push(IdentityColumn {
+            column,
+            sequence,
+            start: identity.start,
+            is_always: identity.is_always,
+            restart: None,
+        });
         table.set_identity_columns(&identities);
     }
     Ok(())
@@ -68,14 +74,16 @@ async fn add_key(request: &StatementRequest<'_>, table: &mut TableMetadata, decl
         }
     };
     let id = uuid_of(format!("{} key {name}", request.id).as_bytes());
-    keys.push(TableKey {
-        id,
-        name,
-        columns,
-        kind,
-        is_enforced: declared.is_enforced,
-        is_deferred: declared.is_deferred,
-    });
+    let key =
+        TableKey { id, name, columns, kind, is_enforced: declared.is_enforced, is_deferred: declared.is_deferred };
+    if let DeclaredKeyKind::Foreign(parent, _) = &declared.kind
+        && key.is_enforced
+        && parent.folder != request.name.folder
+    {
+        let catalog = request.catalog;
+        catalog.stored_log(&request.name.folder)?.link(&catalog.stored_log(&parent.folder)?, &key).await?;
+    }
+    keys.push(key);
     table.set_keys(&keys);
     Ok(())
 }
@@ -109,7 +117,7 @@ pub(super) fn has_columns(key: &TableKey, columns: &[String]) -> bool {
     key.columns.len() == columns.len() && key.columns.iter().all(|name| columns.contains(name))
 }
 
-/// Finds the referenced key, links the tables, and brings the foreign key's columns into that key's order.
+/// Finds the referenced key, and brings the foreign key's columns into that key's order.
 async fn reference(
     request: &StatementRequest<'_>,
     (child, columns): (&TableMetadata, &mut Vec<String>),
@@ -146,10 +154,50 @@ async fn reference(
         let what = format!("the column {own} cannot reference {other} of {name}, which has another type");
         return Err(Error::invalid(what, "give both the same type").with_code(ErrorCode::TypeMismatch));
     }
-    if !is_own {
-        catalog.stored_log(&request.name.folder)?.link(&catalog.stored_log(&name.folder)?).await?;
-    }
     Ok(KeyReference::new((&request.name.folder, &name.folder), key.columns, Some(key.id)))
+}
+
+/// Gives a definition the keys and identity columns of the one that it replaces. Its commit checks the rows.
+pub(super) fn keep(name: &TableName, table: &mut TableMetadata, replaced: &TableMetadata) -> Result<()> {
+    let (schema, mut keys, mut identities) = (table.schema()?, replaced.keys()?, replaced.identity_columns()?);
+    let find = |column: &str| find_column(&schema, column).map(|at| schema.field(at));
+    for key in &mut keys {
+        for column in &mut key.columns {
+            let Some(field) = find(column) else {
+                let what = format!("the new rows lack the column {column}, which the key {} of {name} needs", key.name);
+                let statement = format!("ALTER TABLE {} DROP CONSTRAINT {}", name.as_sql(), quoted_name(&key.name));
+                let hint = format!("nothing was changed; add that column, or first say {statement}");
+                return Err(Error::invalid(what, hint).with_code(ErrorCode::MissingColumn));
+            };
+            column.clone_from(field.name());
+        }
+    }
+    identities.retain_mut(|identity| {
+        let field = find(&identity.column).filter(|field| field.data_type().is_integer());
+        field.map(|field| identity.column.clone_from(field.name())).is_some()
+    });
+    table.set_keys(&keys);
+    table.set_identity_columns(&identities);
+    let primary = keys.into_iter().filter(|key| key.kind == KeyKind::Primary).flat_map(|key| key.columns);
+    let required: Vec<_> = primary.chain(identities.into_iter().map(|it| it.column)).collect();
+    if required.is_empty() { Ok(()) } else { require_values(table, &required) }
+}
+
+/// Gives an identity column a new sequence, which begins at `first` or else at the column's start.
+pub(super) fn restart_identity(
+    request: &StatementRequest<'_>,
+    table: &mut TableMetadata,
+    column: &str,
+    first: Option<i64>,
+) -> Result<()> {
+    let mut identities = table.identity_columns()?;
+    let Some(identity) = identities.iter_mut().find(|it| it.column == column) else {
+        let hint = format!("see which are with: SHOW CREATE TABLE {}", request.name.as_sql());
+        return Err(Error::invalid(format!("{column} is no identity or SERIAL column of {}", request.name), hint));
+    };
+    (identity.sequence, identity.restart) = (uuid_of(format!("{} sequence {column}", request.id).as_bytes()), first);
+    table.set_identity_columns(&identities);
+    Ok(())
 }
 
 /// Makes columns `NOT NULL`.
@@ -181,7 +229,7 @@ pub(super) fn check_columns(table: &TableMetadata) -> Result<()> {
 pub(super) async fn shown_keys(catalog: &Catalog<'_>, name: &str, table: &TableMetadata) -> Result<Vec<String>> {
     let list = |names: &[String]| names.iter().map(|name| quoted_name(name)).collect::<Vec<_>>().join(", ");
     let mut lines = Vec::new();
-    for key in table.keys()? {
+    for key in KeyGuard::current_keys(catalog, name, &table.keys()?).await? {
         let (columns, parent) = (list(&key.columns), KeyGuard::current_parent(catalog, (name, table), &key).await?);
         let rule = match parent {
             Some((parent, referenced)) => {

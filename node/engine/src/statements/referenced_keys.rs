@@ -90,15 +90,25 @@ pub(super) async fn link_name(catalog: &Catalog<'_>, (from, table): (&str, &Tabl
     }
     let mut guard = KeyGuard::of_planner(catalog)?;
     guard.look_around(catalog, from, table).await?;
-    let mut related: Vec<_> =
-        Box::pin(guard.children_of(from, &keys)).await?.into_iter().map(|it| it.0.name.folder).collect();
-    // A transaction that swaps two tables looks for the key from its earlier name.
-    related.extend((catalog.is_in_transaction() && !related.is_empty()).then(|| from.to_owned()));
-    for key in &keys {
-        related.extend(Box::pin(guard.parent_of(from, key)).await?.map(|(parent, _)| parent.name.folder));
+    let mut related = Vec::new();
+    for (child, references) in Box::pin(guard.children_of(from, &keys)).await? {
+        related.extend(references.into_iter().map(|key| (child.name.folder.clone(), key)));
     }
-    for name in related.iter().filter(|name| *name != to && (*name != from || catalog.is_in_transaction())) {
-        catalog.stored_log(to)?.link(&catalog.stored_log(name)?).await?;
+    // A transaction that swaps two tables looks for the key from its earlier name.
+    let any_reference = related.first().filter(|_| catalog.is_in_transaction()).map(|(_, key)| key.clone());
+    related.extend(any_reference.map(|key| (from.to_owned(), key)));
+    for key in &keys {
+        // The links of the original would enforce the key again, over rows that were never checked.
+        if guard.is_detached((from, &keys), key).await? && !guard.is_detached((to, &keys), key).await? {
+            let (from, to, key) = (TableName::of_folder(from), TableName::of_folder(to), quoted_name(&key.name));
+            let what = format!("{from} is a copy of {to}, and its foreign key {key} is not enforced");
+            let hint = format!("first say ALTER TABLE {} DROP CONSTRAINT {key}, and add it again", from.as_sql());
+            return Err(Error::invalid(what, hint));
+        }
+        related.extend(Box::pin(guard.parent_of(from, key)).await?.map(|(it, _)| (it.name.folder, key.clone())));
+    }
+    for (name, key) in related.iter().filter(|(name, _)| name != to && (name != from || catalog.is_in_transaction())) {
+        catalog.stored_log(to)?.link(&catalog.stored_log(name)?, key).await?;
     }
     Ok(())
 }
@@ -107,7 +117,9 @@ pub(super) async fn link_name(catalog: &Catalog<'_>, (from, table): (&str, &Tabl
 pub(super) async fn delete_key_files(catalog: &Catalog<'_>, folder: &str, table: &TableMetadata, may_return: bool) {
     let deleted = async {
         if table.has_keys() || !table.identity_columns()?.is_empty() {
-            for file in catalog.stored_log(folder)?.key_files(!may_return).await? {
+            // Other links may be those of a table that a transaction gives this name.
+            let unlinked = if may_return { Vec::new() } else { table.keys()? };
+            for file in catalog.stored_log(folder)?.key_files(&unlinked).await? {
                 catalog.store()?.remove(&file).await?;
             }
         }

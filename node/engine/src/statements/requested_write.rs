@@ -150,7 +150,9 @@ async fn plan_table(
         present.as_ref().filter(|_| kept.is_none() && query.parsed.writes_by_path() && options.operation.is_none())
     {
         metadata.keep_checks_and_feed_of(&replaced.metadata);
-        metadata.set_keys(&replaced.metadata.keys()?);
+    }
+    if let Some(replaced) = present.as_ref().filter(|_| kept.is_none() && !options.drops_keys) {
+        super::declared_keys::keep(request.name, &mut metadata, &replaced.metadata)?;
     }
     let (operation, isolation) = match kept {
         // As Spark's Delta does. `DROP` tells by this that no name was created.

@@ -35,18 +35,19 @@ impl NumberedColumn {
         let schema = table.schema()?;
         let numbered = identities.into_iter().filter_map(|it| {
             let at = schema.index_of(&it.column).ok()?;
-            Some(Self { at, sequence: it.sequence, start: it.start, is_always: it.is_always })
+            Some(Self { at, sequence: it.sequence, start: it.restart.unwrap_or(it.start), is_always: it.is_always })
         });
         Ok(numbered.collect())
     }
 
     /// Starts behind the numbers that the table has. A sequence does not move with a table that is renamed or copied.
     pub(crate) fn start_behind(&mut self, table: &Snapshot) -> Result<()> {
-        if table.metadata.identity_columns()?.iter().all(|it| it.sequence != self.sequence) {
-            return Ok(());
-        }
+        let identity = table.metadata.identity_columns()?.into_iter().find(|it| it.sequence == self.sequence);
+        let schema = table.metadata.schema()?;
+        // A write that replaces the columns may have this one in another place.
+        let Some(at) = identity.and_then(|it| schema.index_of(&it.column).ok()) else { return Ok(()) };
         let physical = table.metadata.physical_schema(table.column_mapping()?)?;
-        let Some(name) = physical.fields().get(self.at).map(|field| field.name()) else { return Ok(()) };
+        let Some(name) = physical.fields().get(at).map(|field| field.name()) else { return Ok(()) };
         let greatest = table.files.iter().filter_map(|file| match file.partition_value(name) {
             Some(value) => value.parse().ok(),
             None => file.statistics.as_deref()?.parse::<Value>().ok()?["maxValues"][name].as_i64(),

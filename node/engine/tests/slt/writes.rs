@@ -116,6 +116,11 @@ async fn no_write_adds_a_duplicate_key() {
 }
 
 #[tokio::test]
+async fn keys_are_matched_as_stored_and_outlast_a_replacement() {
+    run("stored_keys.slt").await;
+}
+
+#[tokio::test]
 async fn no_write_leaves_a_row_without_its_parent() {
     run("foreign_keys.slt").await;
 }

@@ -124,3 +124,55 @@ async fn show_create_has_the_present_names_of_a_parent() {
     ];
     assert_eq!(value(&mesh, "SHOW CREATE TABLE s.c").await, shown.join("\n"));
 }
+
+async fn mesh_with_family() -> Arc<Mesh> {
+    mesh_with(&[
+        "CREATE TABLE s.p (id INT PRIMARY KEY) AS VALUES (1), (2)",
+        "CREATE TABLE s.c (id INT REFERENCES s.p) AS VALUES (1)",
+    ])
+    .await
+}
+
+async fn assert_orphan(mesh: &Arc<Mesh>, sql: &str) {
+    assert!(mesh.sql(sql).await.err().is_some_and(|error| error.is(ErrorCode::ForeignKeyViolation)), "{sql}");
+}
+
+#[tokio::test]
+async fn nothing_references_the_copy_of_a_parent() {
+    let mesh = mesh_with_family().await;
+    mesh.copy_folder("s/p/", "s/copy/");
+    for sql in ["DELETE FROM s.copy", "ALTER TABLE s.copy RENAME TO other", "DROP TABLE s.other CASCADE"] {
+        mesh.lines(sql).await;
+    }
+    assert_orphan(&mesh, "INSERT INTO s.c VALUES (9)").await;
+    assert_orphan(&mesh, "DELETE FROM s.p").await;
+}
+
+#[tokio::test]
+async fn the_foreign_key_of_a_copied_child_is_not_enforced_until_it_is_added_again() {
+    let mesh = mesh_with_family().await;
+    mesh.copy_folder("s/c/", "s/copy/");
+    mesh.copy_folder("s/c/", "far/c/");
+    let again = "ALTER TABLE s.copy DROP CONSTRAINT c_id_fkey, ADD FOREIGN KEY (id) REFERENCES s.p";
+    for name in ["s.copy", "far.c"] {
+        mesh.lines(&format!("INSERT INTO {name} VALUES (9)")).await;
+        assert_orphan(&mesh, again).await;
+        assert!(value(&mesh, &format!("SHOW CREATE TABLE {name}")).await.contains("NOT ENFORCED"));
+    }
+    mesh.lines("DROP TABLE s.c").await;
+    assert!(mesh.sql("ALTER TABLE s.copy RENAME TO c").await.err().unwrap().hint().contains("DROP CONSTRAINT"));
+    for sql in ["DELETE FROM s.copy WHERE id = 9", again, "ALTER TABLE s.copy RENAME TO c"] {
+        mesh.lines(sql).await;
+    }
+    assert_orphan(&mesh, "DELETE FROM s.p").await;
+}
+
+#[tokio::test]
+async fn tables_that_are_copied_together_keep_their_foreign_key() {
+    let mesh = mesh_with_family().await;
+    mesh.copy_folder("s/", "t/");
+    assert_orphan(&mesh, "INSERT INTO t.c VALUES (9)").await;
+    assert_orphan(&mesh, "DELETE FROM t.p").await;
+    mesh.lines("DELETE FROM t.c").await;
+    mesh.lines("DELETE FROM t.p").await;
+}

@@ -214,6 +214,8 @@ async fn check_tables(client: &Client, effect: CopyMode, pairs: &[CopyPair]) -> 
         }
     }
     sources.check_removals(&moved).await?;
+    let remedy = "say ALTER TABLE … RENAME TO in shoal sql, which keeps foreign keys";
+    crate::key_links::check_unlinked(client, &moved, remedy).await?;
     let is_unchanged = async |at: usize| {
         let CopyPair { from, to } = files[at];
         Ok(client.stat(from).await?.object.etag == client.stat(to).await?.object.etag)

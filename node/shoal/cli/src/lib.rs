@@ -32,6 +32,7 @@ mod guarded;
 pub mod home;
 pub mod interrupt;
 pub mod invite;
+mod key_links;
 pub mod listing;
 pub mod local_mesh;
 pub mod login_file;

@@ -37,6 +37,7 @@ pub enum TableChange {
     SetNullable { column: String, is_nullable: bool },
     SetComment { column: String, text: String },
     SetDefault { column: String, value: Option<Box<Expr>> },
+    RestartIdentity { column: String, first: Option<i64> },
     AddCheck(DeclaredCheck),
     DropCheck { name: String, if_exists: bool },
     SetProperties(BTreeMap<String, String>),
@@ -214,12 +215,16 @@ impl StatementParser {
             TableChange::SetDefault { column, value: self.default_value()?.map(Box::new) }
         } else if self.take("DROP DEFAULT") {
             TableChange::SetDefault { column, value: None }
+        } else if self.take("RESTART") {
+            let has_number = self.take("WITH") || matches!(self.inner.peek_token().token, Token::Number(..));
+            TableChange::RestartIdentity { column, first: has_number.then(|| self.identity_number()).transpose()? }
         } else if self.take("COMMENT") {
             TableChange::SetComment { column, text: self.inner.parse_literal_string()? }
         } else {
-            return Ok(self
-                .inner
-                .expected("TYPE, COMMENT, or SET or DROP with NOT NULL or DEFAULT", self.inner.peek_token())?);
+            return Ok(self.inner.expected(
+                "TYPE, COMMENT, RESTART, or SET or DROP with NOT NULL or DEFAULT",
+                self.inner.peek_token(),
+            )?);
         })
     }
 

@@ -188,6 +188,11 @@ impl StatementParser {
         }
     }
 
+    pub(super) fn identity_number(&mut self) -> ParseResult<i64> {
+        let number = i64::try_from(self.inner.parse_literal_uint()?);
+        number.or_else(|_| refuse("the START of an identity column is too large", "it must fit a BIGINT"))
+    }
+
     /// Parses the options of an identity column, and returns its first number.
     fn first_number(&mut self) -> ParseResult<i64> {
         let mut start = 1;
@@ -196,10 +201,7 @@ impl StatementParser {
         }
         while !self.inner.consume_token(&Token::RParen) {
             if self.take("START WITH") || self.take("START") {
-                let Ok(number) = self.inner.parse_literal_uint()?.try_into() else {
-                    return refuse("the START of an identity column is too large", "it must fit a BIGINT");
-                };
-                start = number;
+                start = self.identity_number()?;
             } else if self.take("CACHE") {
                 self.inner.parse_literal_uint()?;
             } else if !["NO MINVALUE", "NO MAXVALUE", "NO CYCLE"].iter().any(|words| self.take(words)) {

@@ -39,7 +39,7 @@ impl Catalog<'_> {
     pub(super) async fn keys_of(&self, folder: &str) -> Result<Vec<Key>> {
         let Some(table) = self.readable_table(folder).await? else { return Ok(Vec::new()) };
         let (metadata, mut keys) = (&table.snapshot.metadata, Vec::new());
-        for key in metadata.keys().unwrap_or_default() {
+        for key in KeyGuard::current_keys(self, folder, &metadata.keys().unwrap_or_default()).await? {
             let mut parent = None;
             if let Some((name, columns)) = KeyGuard::current_parent(self, (folder, metadata), &key).await? {
                 let table = self.readable_table(&name.folder).await?;

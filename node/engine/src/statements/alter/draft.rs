@@ -8,7 +8,7 @@ use shoal_types::{Error, Result};
 
 use super::fields_of;
 use crate::statements::request::{StatementRequest, find_column};
-use crate::statements::rules;
+use crate::statements::{declared_keys, rules};
 
 /// A table as the changes so far leave it.
 pub(super) struct TableDraft<'a> {
@@ -114,6 +114,11 @@ impl<'a> TableDraft<'a> {
             })?,
             TableChange::SetDefault { column, value } => {
                 rules::set_default(&mut self.metadata, find(column)?, value.as_deref())?;
+                "CHANGE COLUMN"
+            }
+            TableChange::RestartIdentity { column, first } => {
+                let column = schema.field(find(column)?).name();
+                declared_keys::restart_identity(request, &mut self.metadata, column, *first)?;
                 "CHANGE COLUMN"
             }
             TableChange::AddCheck(check) => {

@@ -8,6 +8,7 @@ use shoal_types::{BucketName, Caller, Format, Live, LiveKind, NameValue, ObjectN
 use super::actors::actor_name;
 use super::capture::{LOG, Unit, inputs_first, live_of};
 use crate::failure::Failure;
+use crate::key_links::KeyLink;
 
 /// Ends the name of the object that defines a view or an external table.
 const VIEW_FILE: &str = "/_shoal_view.json";
@@ -35,6 +36,8 @@ pub(crate) struct RestorePlan {
     pub(crate) actors_left_out: Vec<String>,
     /// The new names of renamed views and external tables, whose definitions still have the old names.
     pub(crate) renamed_views: Vec<String>,
+    /// The restored tables that lose their links to tables outside the part.
+    pub(crate) detached_tables: BTreeSet<String>,
 }
 
 /// The order of a restore. Chunks get the copies that their bucket wants, a table appears when its files are there, a
@@ -100,6 +103,13 @@ impl Selection {
         let stream_places = stream_places(&records);
         let mut steps = BTreeMap::<Step, Vec<BackupRecord>>::new();
         for mut record in records {
+            // The other table has changed since the snapshot, so the rows may not obey the foreign key.
+            let link = record.name().and_then(|name| KeyLink::of(name.as_str()));
+            if let Some(link) = link.filter(|link| !self.includes(&link.other)) {
+                let within = self.only.as_ref().and_then(|only| link.table.strip_prefix(only.as_str()));
+                plan.detached_tables.extend(self.destination().zip(within).map(|(to, rest)| format!("{to}{rest}")));
+                continue;
+            }
             let step = match (RecordClass::of(&record.key), record.name_value()?) {
                 (_, None) => Step::Buckets,
                 (_, Some(NameValue::Stream { mut live, requests })) => {

@@ -109,6 +109,8 @@ struct RestoreReport {
     paused_prefix: String,
     /// The views and external tables that were restored under a new name, with unchanged definitions.
     renamed_views: Vec<String>,
+    /// The tables whose foreign keys from or to tables outside the restored part are not enforced.
+    detached_tables: Vec<String>,
     /// What the backup lacks.
     lost: Vec<String>,
 }
@@ -161,7 +163,7 @@ impl RestoreArgs {
             _ => {}
         }
         let selection = self.selection();
-        let RestorePlan { mut steps, paused, sinks_left_out, mut actors_left_out, renamed_views } =
+        let RestorePlan { mut steps, paused, sinks_left_out, mut actors_left_out, renamed_views, detached_tables } =
             selection.plan(std::mem::take(&mut snapshot.records))?;
         let (includes_actors, prefix) = (has_actors(&steps), selection.actor_prefix());
         let paused_prefix = pause_prefix(&steps, &prefix);
@@ -203,6 +205,7 @@ impl RestoreArgs {
             actors_paused,
             paused_prefix,
             renamed_views,
+            detached_tables: detached_tables.into_iter().collect(),
             lost,
         })
     }
@@ -274,6 +277,13 @@ fn say_what_is_left(report: &RestoreReport) {
         let views = join_first_names(&report.renamed_views);
         say(format!("warning: --as does not change definitions, so these views may read the original data: {views}"));
         say("hint: see a definition with SHOW CREATE VIEW, and change it with CREATE OR REPLACE VIEW");
+    }
+    if !report.detached_tables.is_empty() {
+        let tables = join_first_names(&report.detached_tables);
+        say(format!("no foreign key is enforced between these tables and those that were not restored: {tables}"));
+        say(
+            "hint: SHOW CREATE TABLE shows such a key as NOT ENFORCED; drop it and add it again, which checks the rows",
+        );
     }
     for name in &report.lost {
         say(format!("error: '{name}' was not restored: a chunk of it is missing, damaged or unreadable"));

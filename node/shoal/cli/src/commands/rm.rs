@@ -1,4 +1,5 @@
 use clap::Args;
+use futures::future;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use indicatif::ProgressBar;
 use shoal_gateway::view::ObjectView;
@@ -10,6 +11,7 @@ use crate::batch::{self, BatchTotals};
 use crate::failure::Failure;
 use crate::guarded::mesh_guard;
 use crate::interrupt::interruptible;
+use crate::key_links::{KeyLink, check_unlinked};
 use crate::random;
 use crate::selection::{self, Selection};
 use crate::target::Target;
@@ -179,20 +181,27 @@ impl RmArgs {
         tally.outcome()
     }
 
-    /// Refuses to take a part of a table. One whole name is meant as it is.
+    /// Refuses to take a part of a table, or one side of a foreign key. One whole name is meant as it is.
     async fn check_tables(&self, client: &Client, named: &[ObjectName], several: &[Selection]) -> Result<(), Failure> {
         if self.force || named.len() == 1 && several.is_empty() {
             return Ok(());
         }
         let mut names = Vec::from_iter(named.iter().map(ObjectName::to_string));
+        let mut links = Vec::new();
         for selection in several {
             match selection {
-                Selection::Below(folder) => mesh_guard(client, &[]).await?.check_folder_removal(folder).await?,
+                Selection::Below(folder) => {
+                    mesh_guard(client, &[]).await?.check_folder_removal(folder).await?;
+                    let link = |it: ObjectView| future::ok(KeyLink::of(&it.name).is_some().then_some(it.name));
+                    links.extend(selection.objects(client).try_filter_map(link).try_collect::<Vec<_>>().await?);
+                }
                 _ => names.extend(selection.objects(client).map_ok(|it| it.name).try_collect::<Vec<_>>().await?),
             }
         }
         let names = Vec::from_iter(names.iter().map(String::as_str));
-        mesh_guard(client, &names).await?.check_removals(&names).await
+        mesh_guard(client, &names).await?.check_removals(&names).await?;
+        let removed = Vec::from_iter(links.iter().map(String::as_str).chain(names));
+        check_unlinked(client, &removed, "say DROP TABLE in shoal sql, which checks foreign keys; or add --force").await
     }
 }
 

@@ -118,7 +118,8 @@ fn table_format(
     let casts = name.is_some() && write.mode != SaveMode::Overwrite;
     // `saveAsTable` replaces a table of Spark's own. Of a Delta table it replaces the rows.
     let is_named = matches!(write.target, WriteTarget::Table { .. });
-    let is_saved = options.text(table_option::REPLACES).is_some() || is_named && !is_delta && replace_where.is_none();
+    table.drops_keys = options.text(table_option::REPLACES).is_some();
+    let is_saved = table.drops_keys || is_named && !is_delta && replace_where.is_none();
     if (is_saved || is_named) && write.mode == SaveMode::Overwrite && replace_where.is_none() {
         table.operation.get_or_insert_with(|| "CREATE OR REPLACE TABLE AS SELECT".into());
     }
