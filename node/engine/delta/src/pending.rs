@@ -88,7 +88,7 @@ impl DeltaLog {
     pub async fn join_pending(&self, base: &Snapshot, last: &str, id: &str) -> Result<PreparedCommit> {
         let entries = self.pending_up_to(self.read_pending(last).await?).await?;
         let has = |isolation: &Isolation| entries.iter().any(|it| it.header.isolation == *isolation);
-        let isolation = [Isolation::Replaces, Isolation::ReadsTable].into_iter().find(has);
+        let isolation = [Isolation::Replaces, Isolation::ReadsTable, Isolation::ReadsKeys].into_iter().find(has);
         let isolation = isolation.unwrap_or(Isolation::BlindAppend);
         let mut transaction = Transaction::new(id.to_owned(), "TRANSACTION", Some(base), isolation);
         let infos: Vec<_> = entries.iter().map(|it| &it.entry.actions.info.0).collect();

@@ -66,6 +66,8 @@ pub enum Isolation {
     BlindAppend,
     /// It depends on the rows that it read. Blind appends count as later.
     ReadsTable,
+    /// It depends on the rows that have its keys. The check of keys finds those that were added meanwhile.
+    ReadsKeys,
     /// It replaces all rows.
     Replaces,
     /// It moves rows to other files, and changes none.
@@ -174,6 +176,7 @@ impl Transaction {
         let changes_what_was_read = match self.isolation {
             Isolation::BlindAppend | Isolation::Rearranges => false,
             Isolation::ReadsTable => winner.changes_rows() && !winner.is_blind_append() && changes_read_partition(),
+            Isolation::ReadsKeys => !winner.removed.is_empty() && changes_read_partition(),
             Isolation::Replaces => winner.files().next().is_some(),
         };
         if winner.renames_table() {

@@ -10,7 +10,6 @@ const LOAD_HINT: &str = "load a file with INSERT INTO shop.t FROM 'a.csv', or FR
 const SAMPLE: &str = "a SELECT can have USING SAMPLE 10% or USING SAMPLE 100 ROWS, before its ORDER BY";
 const FRAME: &str = "end the frame at 1 PRECEDING, or subtract the row's own value";
 const LAYOUT: &str = "leave it out, or write PARTITIONED BY (column)";
-const UPSERT: &str = "tables have no keys: use MERGE INTO … WHEN NOT MATCHED THEN INSERT *";
 const CHOOSE: &str = "choose the rows in a subquery: WHERE id IN (SELECT id FROM shop.t ORDER BY id LIMIT 10)";
 const TEMPORAL: &str = "for an earlier version of a table, write a constant time. In a join, leave it out: a materialized \
                         view joins each new row with the table as it is then, and ASOF JOIN finds a row by its time";
@@ -44,9 +43,7 @@ const CLAUSES: &[(&str, &str, &str, &str)] = &[
     ("CREATE", "ON COMMIT", "ON COMMIT", "leave it out: a temporary table lasts for its script"),
     ("CREATE", "ROW FORMAT", "ROW FORMAT", "leave it out for a Delta table; CREATE EXTERNAL TABLE names files of other formats"),
     ("CREATE", "ENGINE", "ENGINE", "leave it out: every table is a Delta table"),
-    ("INSERT", "OR REPLACE", "INSERT OR REPLACE", UPSERT),
-    ("INSERT", "OR IGNORE", "INSERT OR IGNORE", UPSERT),
-    ("INSERT", "IGNORE", "INSERT IGNORE", UPSERT),
+    ("INSERT", "IGNORE", "INSERT IGNORE", "write INSERT OR IGNORE, or ON CONFLICT DO NOTHING"),
     ("DELETE", "LIMIT", "DELETE … LIMIT", CHOOSE),
     ("DELETE", "ORDER BY", "DELETE … ORDER BY", CHOOSE),
     ("UPDATE", "LIMIT", "UPDATE … LIMIT", CHOOSE),

@@ -115,7 +115,7 @@ mod tests {
             ("SELECT CAST(x AS STRUCT(a BIGINT))", "STRUCT(…)"),
             ("OPTIMIZE s.t FULL", "OPTIMIZE … FULL"),
             ("CREATE TABLE s.t (a INT) CLUSTER BY (a)", "CLUSTER BY"),
-            ("INSERT OR REPLACE INTO s.t VALUES (1)", "INSERT OR REPLACE"),
+            ("INSERT IGNORE INTO s.t VALUES (1)", "INSERT IGNORE"),
             ("CREATE TABLE s.t (a INT) PARTITIONED BY (b INT)", "PARTITIONED BY"),
             ("SELECT * FROM a x POSITIONAL JOIN b y", "POSITIONAL JOIN"),
             ("DELETE FROM s.t LIMIT 1", "LIMIT"),

@@ -165,9 +165,14 @@ pub(super) async fn plan_checked(
     let needs_ids = handling.ranks_matches || change.removes_rows && !files.searched.is_empty();
     let mapping = ColumnMapping { action: Some(columns.len()), ..ColumnMapping::in_order(columns.len()) };
     let part = if needs_ids { QueryPart::MergedRows(columns, handling) } else { QueryPart::ChangedRows(columns) };
+    // A concurrent change of the rows that an upsert has found would remove the same files.
+    let reads_only_removed = isolation == Isolation::ReadsKeys && change.removes_rows && files.searched.is_empty();
     let read = [files.rewritten, files.searched].concat();
     let query = request.prepare_like(&checked, part, target(Some(&read), needs_ids)).await?;
-    let partitions = request.read_partitions(search.as_ref().unwrap_or(&query)).await?.union(unmatched.partitions);
+    let partitions = match reads_only_removed {
+        true => ReadPartitions::NONE,
+        false => request.read_partitions(search.as_ref().unwrap_or(&query)).await?.union(unmatched.partitions),
+    };
     let describe = if change.assigns { StatementRequest::table_write } else { StatementRequest::table_rewrite };
     let mut write = describe(request, &snapshot.metadata, mapping, transaction, rows_in(&files.emptied))?;
     (write.files.records_changes, write.files.returns_changes) = (records_changes, request.returns_changes());

@@ -36,14 +36,17 @@ impl StatementRequest<'_> {
         if *keeps_other_partitions || transaction.isolation == Isolation::BlindAppend {
             *read = ReadPartitions::NONE;
         }
-        if *read == ReadPartitions::All {
+        if *read == ReadPartitions::All && transaction.isolation != Isolation::ReadsKeys {
             return Ok(());
         }
         // The statement has found the files of its target by an earlier query, which counts in their place.
-        *read = read.clone().union(self.reads_of(query, |table| table.reference.path != [TARGET_TABLE]).await?);
-        if transaction.isolation == Isolation::BlindAppend && *read != ReadPartitions::NONE {
+        let further = self.reads_of(query, |table| table.reference.path != [TARGET_TABLE]).await?;
+        if matches!(transaction.isolation, Isolation::BlindAppend | Isolation::ReadsKeys)
+            && further != ReadPartitions::NONE
+        {
             transaction.isolation = Isolation::ReadsTable;
         }
+        *read = read.clone().union(further);
         Ok(())
     }
 

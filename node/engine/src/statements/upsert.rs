@@ -24,6 +24,12 @@ pub(super) fn conflict_keys(
     let mut keys = table.keys()?.into_iter().filter(TableKey::is_unique);
     let (key, wanted) = match &clause.target {
         ConflictTarget::AllKeys => return Ok(keys.map(|key| key.columns).collect()),
+        ConflictTarget::OnlyKey => {
+            let keys: Vec<_> = keys.map(|key| key.columns).collect();
+            let what = format!("an upsert must know its key, and {} has {} unique keys", request.name, keys.len());
+            let hint = "name a primary or unique key: INSERT … ON CONFLICT (id) DO UPDATE SET …";
+            return if keys.len() == 1 { Ok(keys) } else { Err(Error::invalid(what, hint)) };
+        }
         ConflictTarget::Constraint(name) => (keys.find(|key| key.name.eq_ignore_ascii_case(name)), name.clone()),
         ConflictTarget::Columns(names) => {
             let columns = key_columns(request, &*table.schema()?, names)?;
@@ -55,5 +61,5 @@ pub(super) async fn plan(
     let no_files = Some((table, FileSelection { only: Some(&[]), with_row_ids: false }));
     let checked = request.prepare_for(definition, QueryPart::ChangedRows(columns), no_files).await?;
     request.schema_of(&checked).await?;
-    Box::pin(plan_checked(request, &shape, (table, None, Isolation::ReadsTable), checked)).await
+    Box::pin(plan_checked(request, &shape, (table, None, Isolation::ReadsKeys), checked)).await
 }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
 use super::new_values::default_mark;
-use super::parser::{ParseResult, StatementParser, refuse, refuse_unsupported, values_of};
+use super::parser::{ParseResult, StatementParser, refuse_unsupported, values_of};
 use super::qualifiers::last_of;
 use super::row_change::{ChangeClause, ClauseEffect, ClauseRows, NewValues, assignments};
 use super::tree::{
@@ -40,7 +40,7 @@ pub struct OnConflict {
     pub target: ConflictTarget,
     /// The name that qualifies the table's columns.
     qualifier: Vec<Ident>,
-    /// `None` is `DO NOTHING`.
+    /// `None` is `DO NOTHING`. `INSERT OR REPLACE` assigns from the source, which means the given columns.
     update: Option<ChangeClause>,
 }
 
@@ -48,6 +48,8 @@ pub struct OnConflict {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConflictTarget {
     AllKeys,
+    /// The table must have exactly one.
+    OnlyKey,
     Columns(Vec<String>),
     Constraint(String),
 }
@@ -78,6 +80,15 @@ pub struct ComputedColumn {
     pub inputs: Vec<String>,
 }
 
+impl OnConflict {
+    /// Returns the clause that `INSERT OR REPLACE` stands for, or else that of `INSERT OR IGNORE`.
+    pub(super) fn implied(replaces: bool, qualifier: Vec<Ident>) -> Self {
+        let effect = ClauseEffect::Assign(NewValues::FromSource);
+        let update = replaces.then_some(ChangeClause { rows: ClauseRows::Matched, condition: None, effect });
+        Self { target: if replaces { ConflictTarget::OnlyKey } else { ConflictTarget::AllKeys }, qualifier, update }
+    }
+}
+
 impl StatementParser {
     pub(super) fn on_conflict(&mut self, qualifier: Vec<Ident>) -> ParseResult<Option<OnConflict>> {
         if !self.take("ON CONFLICT") {
@@ -95,9 +106,7 @@ impl StatementParser {
             return Ok(Some(OnConflict { target, qualifier, update: None }));
         }
         self.expect("DO UPDATE SET")?;
-        if target == ConflictTarget::AllKeys {
-            return refuse("ON CONFLICT DO UPDATE needs a key", "name its columns: ON CONFLICT (id) DO UPDATE");
-        }
+        let target = if target == ConflictTarget::AllKeys { ConflictTarget::OnlyKey } else { target };
         let values = assignments(checked(self.inner.parse_comma_separated(Parser::parse_assignment)?)?, &qualifier)?;
         let update = ChangeClause {
             rows: ClauseRows::Matched,
@@ -124,6 +133,12 @@ impl Insert {
         let values = NewValues::ByName(given.map(|(it, _)| (it.name.clone(), column(&excluded, &it.name))).collect());
         let insert =
             ChangeClause { rows: ClauseRows::OnlyInSource, condition: None, effect: ClauseEffect::Assign(values) };
+        let mut update = clause.update.clone();
+        if let Some(ChangeClause { effect: ClauseEffect::Assign(values @ NewValues::FromSource), .. }) = &mut update {
+            let given =
+                target.columns.iter().zip(&conflict.sources).filter(|(it, from)| !it.is_generated && from.is_some());
+            *values = NewValues::ByName(given.map(|(it, _)| (it.name.clone(), column(&excluded, &it.name))).collect());
+        }
         let change = RowChange {
             operation: "MERGE",
             adds_columns: false,
@@ -132,7 +147,7 @@ impl Insert {
             source: Some((rows, has_same_key(&name, first_key))),
             target: name,
             using: Vec::new(),
-            clauses: clause.update.iter().cloned().chain([insert]).collect(),
+            clauses: update.into_iter().chain([insert]).collect(),
             shows_old_values: false,
         };
         match change.with_distinct_names(&clause.qualifier)? {

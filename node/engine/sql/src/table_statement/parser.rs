@@ -209,6 +209,8 @@ impl StatementParser {
     }
 
     fn insert(&mut self) -> ParseResult<(TableName, TableAction)> {
+        let replaces = self.take("OR REPLACE");
+        let implies_conflict = replaces || self.take("OR IGNORE");
         let (adds_columns, overwrites) = (self.take("WITH SCHEMA EVOLUTION"), self.take("OVERWRITE"));
         if !self.take("INTO") && !overwrites {
             self.expect("INTO")?;
@@ -239,7 +241,11 @@ impl StatementParser {
                 prepare_values(values.rows.iter_mut().filter_map(|row| row.get_mut(at)).collect());
             }
         }
-        let on_conflict = self.on_conflict(super::qualifiers::qualifier(&written, alias.as_ref()))?;
+        let qualifier = super::qualifiers::qualifier(&written, alias.as_ref());
+        let on_conflict = match implies_conflict {
+            true => Some(super::on_conflict::OnConflict::implied(replaces, qualifier)),
+            false => self.on_conflict(qualifier)?,
+        };
         if on_conflict.is_some() && (overwrites || adds_columns || !partitions.is_empty()) {
             return refuse("ON CONFLICT cannot stand beside OVERWRITE, PARTITION or SCHEMA EVOLUTION", "use MERGE");
         }

@@ -75,7 +75,7 @@ fn a_clause_without_effect_is_refused_by_name() {
         ("CREATE SINK s.t AS SELECT 1", "FROM a source"),
         ("CREATE VIEW s.t AS SELECT 1 EMIT ON WINDOW CLOSE", "ON"),
         ("CREATE VIEW s.t AS FROM TABLE(TUMBLE(TABLE u, DESCRIPTOR(at), INTERVAL '1' HOUR))", "FROM TUMBLE(live.bids"),
-        ("INSERT INTO s.t VALUES (1) ON CONFLICT DO UPDATE SET a = 1", "ON CONFLICT"),
+        ("INSERT INTO s.t VALUES (1) ON CONFLICT (a) WHERE a > 0 DO NOTHING", "ON CONFLICT"),
         ("DELETE FROM s.t WHERE a LIMIT 1", "LIMIT"),
         ("UPDATE s.t SET a = 1 RETURNING a", "RETURNING"),
         ("OPTIMIZE s.t FULL", "FULL"),

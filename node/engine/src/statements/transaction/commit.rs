@@ -383,7 +383,7 @@ impl<'a> Committer<'a> {
             [base.log.folder(), &step.folder].iter().any(|name| self.transaction.searched.contains(*name));
         if has_searched {
             commit.read_partitions = None;
-            if commit.transaction.isolation == Isolation::BlindAppend {
+            if matches!(commit.transaction.isolation, Isolation::BlindAppend | Isolation::ReadsKeys) {
                 commit.transaction.isolation = Isolation::ReadsTable;
             }
         }

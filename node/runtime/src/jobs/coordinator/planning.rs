@@ -21,9 +21,9 @@ use crate::jobs::record::epoch::superseded;
 use crate::jobs::record::{JobProgress, JobRecord, RecordWriteOutcome, RecordWriter};
 use crate::jobs::tables::{KeptCopies, PlannedJob, Tables};
 
-/// How often one coordinator plans a query whose data refutes the plan. Each plan knows
-/// more: few queries need a third.
-const PLANS_MAX: u32 = 32;
+/// How often one coordinator plans a query whose data or another writer refutes the plan. Few queries need a third
+/// plan, but of `n` statements that keep rewriting one file, each needs `n` on average.
+const PLANS_MAX: u32 = 128;
 
 /// More than a task can have attempts under one plan.
 const ATTEMPTS_PER_PLAN: u32 = 1_000;
