@@ -1,7 +1,7 @@
 // Uses a mesh through PostgreSQL's JDBC driver.
 //
 // It shows a batch of inserts in a transaction, a rollback, parameters, rows fetched in
-// pieces, the metadata of a table, and an error's SQLSTATE.
+// pieces, the columns and keys of a table, and an error's SQLSTATE.
 //
 //   mvn dependency:copy -Dartifact=org.postgresql:postgresql:42.7.7 -DoutputDirectory=.
 //   shoal dev --postgres -- java -cp postgresql-42.7.7.jar examples/jdbc/Orders.java
@@ -20,7 +20,7 @@ public class Orders {
                 var statement = db.createStatement()) {
             statement.execute("CREATE SCHEMA stationery");
             statement.execute(
-                    "CREATE TABLE stationery.orders (id int NOT NULL, item text, price numeric(8, 2), day date)");
+                    "CREATE TABLE stationery.orders (id int PRIMARY KEY, item text, price numeric(8, 2), day date)");
 
             db.setAutoCommit(false);
             insertOrders(db);
@@ -31,6 +31,7 @@ public class Orders {
 
             printTotals(db);
             printColumns(db);
+            printKeys(db);
             try {
                 statement.executeQuery("SELECT colour FROM stationery.orders");
             } catch (SQLException error) {
@@ -78,6 +79,20 @@ public class Orders {
                                 columns.getString("TYPE_NAME"), columns.getString("IS_NULLABLE"));
                     }
                 }
+            }
+        }
+    }
+
+    static void printKeys(Connection db) throws SQLException {
+        try (var key = db.getMetaData().getPrimaryKeys(null, "stationery", "orders")) {
+            while (key.next()) {
+                System.out.println("primary key: " + key.getInt("KEY_SEQ") + " " + key.getString("COLUMN_NAME"));
+            }
+        }
+        try (var index = db.getMetaData().getIndexInfo(null, "stationery", "orders", true, true)) {
+            while (index.next()) {
+                System.out.printf("index %s: %s %s%n", index.getString("INDEX_NAME"), index.getString("COLUMN_NAME"),
+                        index.getString("ASC_OR_DESC"));
             }
         }
     }

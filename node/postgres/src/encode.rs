@@ -58,7 +58,7 @@ impl ColumnEncoder {
     pub(crate) fn new(values: &ArrayRef, pg_type: ColumnType, is_binary: bool, zone: Tz) -> Result<Self> {
         let writer = match (pg_type.base, is_binary) {
             _ if values.data_type().is_null() => Box::new(|_, _: &mut Vec<u8>| {}),
-            (base, _) if pg_type.is_array => nested::array(values, base, is_binary, zone)?,
+            _ if pg_type.without_vector().is_array => nested::array(values, pg_type, is_binary, zone)?,
             (PgType::BOOL, _) => {
                 let (values, bytes) = (cast(values, &DataType::Boolean)?, if is_binary { [0, 1] } else { *b"ft" });
                 let values = values.as_boolean().clone();

@@ -39,13 +39,14 @@ impl Column {
     /// Whether its values can be sent as another type, into which each either fits or fails.
     fn converts_to(&self, other: ColumnType) -> bool {
         let is_whole = |base| matches!(base, PgType::INT2 | PgType::INT4 | PgType::INT8 | PgType::OID);
-        let (from, to) = (self.pg_type.base, other.base);
+        let (own, other) = (self.pg_type.without_vector(), other.without_vector());
+        let (from, to) = (own.base, other.base);
         let converts = from == to
             || is_whole(from) && (is_whole(to) || to == PgType::NUMERIC)
             || from.category == 'N' && to == PgType::FLOAT8
             || from.category == 'S'
                 && (to.category == 'S' || matches!(to, PgType::CHAR | PgType::JSON | PgType::JSONB));
-        converts && self.pg_type.is_array == other.is_array
+        converts && own.is_array == other.is_array
     }
 }
 
@@ -80,9 +81,7 @@ impl Rows {
     pub(crate) fn conform_to(&mut self, told: &[Column], has_parameters: bool) -> Result<()> {
         let fits = |(at, (own, told)): (usize, (&Column, &Column))| match has_parameters {
             true => own.converts_to(told.pg_type) || self.ready.front().is_none_or(|it| has_no_type(it.column(at))),
-            false => {
-                own.name == told.name && own.converts_to(told.pg_type) && is_alike(own.pg_type.base, told.pg_type.base)
-            }
+            false => own.name == told.name && own.converts_to(told.pg_type) && is_alike(own.pg_type, told.pg_type),
         };
         if self.columns.len() != told.len() || !self.columns.iter().zip(told).enumerate().all(fits) {
             return Err(PgError::stale_statement());
@@ -125,7 +124,8 @@ impl Rows {
 }
 
 /// Whether two types differ at most by a column's metadata, which a plan may lose.
-fn is_alike(one: PgType, other: PgType) -> bool {
+fn is_alike(one: ColumnType, other: ColumnType) -> bool {
+    let (one, other) = (one.without_vector().base, other.without_vector().base);
     one == other || other == PgType::OID || one == PgType::TEXT
 }
 

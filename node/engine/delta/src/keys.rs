@@ -27,6 +27,9 @@ pub struct TableKey {
     pub is_enforced: bool,
     /// Whether a transaction checks it only at `COMMIT`.
     pub is_deferred: bool,
+    /// Whether `CREATE UNIQUE INDEX` has made it. PostgreSQL's catalogue then lists it only as an index.
+    #[serde(default)]
+    pub is_index: bool,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! PostgreSQL's types, its dialect, and the shape of its catalogue. See `docs/guides/postgres/dialect.md`.
 //!
 //! ```text
-//! tokens ─▶ parser ─▶ tables ─▶ output_names ─▶ empty_relations ─▶ expressions (casts, functions)
+//! tokens ─▶ parser ─▶ tables ─▶ output_names ─▶ empty_relations ─▶ vectors ─▶ expressions (casts, functions)
 //! ```
 //!
 //! What depends on types is only marked here, and the engine plans it. The engine also has the catalogue's rows.
@@ -27,6 +27,7 @@ mod texts;
 mod time_literals;
 mod tokens;
 mod types;
+mod vectors;
 
 use arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast::Statement;
@@ -69,6 +70,7 @@ pub(crate) fn rewrite(statement: &mut Statement, settings: &SessionSettings) -> 
     output_names::name_outputs(query)?;
     if reads_catalog {
         empty_relations::fold(query)?;
+        vectors::rewrite(query)?;
     }
     casts::show_names_of_oids(&mut query.body);
     expressions::rewrite(query, settings)?;

@@ -86,12 +86,22 @@ impl VisitorMut for IgnoredClauses {
         match factor {
             _ if crate::desugar::makes_rows_of_text(factor) => ControlFlow::Continue(()),
             TableFactor::Table {
-                sample, version, with_ordinality, partitions, json_path, with_hints, args, ..
+                name,
+                sample,
+                version,
+                with_ordinality,
+                partitions,
+                json_path,
+                with_hints,
+                args,
+                ..
             } => {
+                // psql calls it in its query for triggers, which is folded later.
+                let is_folded = name.to_string() == "pg_partition_ancestors";
                 refuse(args.as_ref().is_some_and(|args| args.settings.is_some()), "SETTINGS", "leave it out")?;
                 refuse(sample.is_some(), "this form of TABLESAMPLE", SAMPLE)?;
                 refuse(version.is_some(), "a table as of another time", "a query reads what is there now")?;
-                refuse(*with_ordinality, "WITH ORDINALITY", "use row_number() OVER ()")?;
+                refuse(*with_ordinality && !is_folded, "WITH ORDINALITY", "use row_number() OVER ()")?;
                 refuse(!partitions.is_empty(), "PARTITION behind a table", "use WHERE, or name fewer files")?;
                 refuse(json_path.is_some(), "a path behind a table", "choose the part in SELECT")?;
                 refuse(!with_hints.is_empty(), "a hint behind a table", "leave out WITH (…)")

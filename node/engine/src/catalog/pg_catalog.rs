@@ -6,6 +6,7 @@
 
 mod answers;
 mod details;
+mod indexes;
 mod keys;
 mod listing;
 mod provider;
@@ -16,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use shoal_sql::postgres::{CatalogNeeds, ColumnType, PG_CATALOG, PgType, SystemRelation};
+use shoal_sql::postgres::{CatalogNeeds, ColumnType, PG_CATALOG, PgType, RelationFilter, SystemRelation};
 use shoal_sql::{CATALOG, INFORMATION_SCHEMA, Setting, TEMPORARY_SCHEMA};
 use shoal_types::Result;
 
@@ -62,6 +63,8 @@ enum RelationKind {
     MaterializedView,
     /// An external table, or a folder of plain files. It shows as a table, since tools leave out foreign ones.
     Files,
+    /// A primary or unique key, as PostgreSQL's tools expect it.
+    Index,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -157,20 +160,26 @@ impl Catalog<'_> {
                 let folder = format!("{schema}/{name}");
                 // Of two names with one hash, the later gets the next free OID.
                 let oid = (oid_of(&folder)..).find(|oid| taken.insert(*oid)).unwrap_or_default();
-                let wanted = needs.relations.iter().filter(|(_, filter)| {
+                let is_chosen = |filter: &RelationFilter| {
                     takes(&filter.schemas, schema) && takes(&filter.names, &name) && takes(&filter.oids, &oid)
-                });
+                };
+                let wanted = needs.relations.iter().filter(|(_, filter)| is_chosen(filter));
+                let needs_keys = needs.keyed.iter().any(is_chosen);
                 let Some(detail) = wanted.map(|(detail, _)| *detail).max() else { continue };
                 described.push(async move {
                     let (details, kind) = (Box::pin(self.details(&folder, &found, detail)).await?, found.kind());
                     let may_write = kind == RelationKind::Table && self.may_write(schema);
-                    let has_keys = needs.lists_keys && kind == RelationKind::Table;
+                    let has_keys = needs_keys && kind == RelationKind::Table;
                     let keys = if has_keys { Box::pin(self.keys_of(&folder)).await? } else { Vec::new() };
                     Ok(Relation { oid, schema: schema.clone(), name, kind, may_write, details, keys })
                 });
             }
         }
-        at_once(described).await
+        let tables = at_once(described).await?;
+        // If an index has the name of a table, the later of the two is meant.
+        let mut relations: Vec<_> = tables.iter().flat_map(Relation::indexes).collect();
+        relations.extend(tables);
+        Ok(relations)
     }
 
     fn may_write(&self, schema: &str) -> bool {

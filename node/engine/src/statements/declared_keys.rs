@@ -74,8 +74,15 @@ async fn add_key(request: &StatementRequest<'_>, table: &mut TableMetadata, decl
         }
     };
     let id = uuid_of(format!("{} key {name}", request.id).as_bytes());
-    let key =
-        TableKey { id, name, columns, kind, is_enforced: declared.is_enforced, is_deferred: declared.is_deferred };
+    let key = TableKey {
+        id,
+        name,
+        columns,
+        kind,
+        is_enforced: declared.is_enforced,
+        is_deferred: declared.is_deferred,
+        is_index: declared.is_index,
+    };
     if let DeclaredKeyKind::Foreign(parent, _) = &declared.kind
         && key.is_enforced
         && parent.folder != request.name.folder

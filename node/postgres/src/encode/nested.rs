@@ -6,7 +6,7 @@ use arrow::array::timezone::Tz;
 use arrow::array::{Array, ArrayRef, AsArray};
 use arrow::datatypes::{DataType, Field, FieldRef};
 use arrow::json::writer::{EncoderOptions, make_encoder};
-use shoal_sql::postgres::PgType;
+use shoal_sql::postgres::ColumnType;
 
 use super::{ColumnEncoder, ValueWriter, cast, text};
 use crate::error::{PgError, Result};
@@ -14,13 +14,15 @@ use crate::error::{PgError, Result};
 /// The first byte of a binary `jsonb`.
 const JSONB_VERSION: u8 = 1;
 
-pub(super) fn array(values: &ArrayRef, base: PgType, is_binary: bool, zone: Tz) -> Result<ValueWriter> {
+/// Writes an array, or a vector. A vector counts from 0, and its text has only spaces between the items.
+pub(super) fn array(values: &ArrayRef, of: ColumnType, is_binary: bool, zone: Tz) -> Result<ValueWriter> {
     use DataType::{FixedSizeList, LargeList, LargeListView, List, ListView};
     let (List(item) | LargeList(item) | ListView(item) | LargeListView(item) | FixedSizeList(item, _)) =
         values.data_type()
     else {
         return Err(PgError::unsupported(format!("sending {}", values.data_type()), "cast it to a list"));
     };
+    let (base, is_vector) = (of.without_vector().base, !of.is_array);
     let lists = cast(values, &List(item.clone()))?;
     let (offsets, items) = (lists.as_list::<i32>().offsets().clone(), lists.as_list::<i32>().values());
     let (first, last) = (offsets[0] as usize, offsets[lists.len()] as usize);
@@ -30,16 +32,17 @@ pub(super) fn array(values: &ArrayRef, base: PgType, is_binary: bool, zone: Tz) 
         if is_binary {
             // Dimensions, whether it has NULLs, the items' type; then length and lower bound of the dimension.
             let has_nulls = range.clone().any(|at| items.is_null(at));
-            let header = [(!range.is_empty()).into(), has_nulls.into(), base.oid, range.len() as u32, 1];
+            let header =
+                [(!range.is_empty()).into(), has_nulls.into(), base.oid, range.len() as u32, (!is_vector).into()];
             out.extend(header[..if range.is_empty() { 3 } else { 5 }].iter().flat_map(|word| word.to_be_bytes()));
             return range.for_each(|at| items.write_with_length(at, out));
         }
-        out.push(b'{');
+        out.extend((!is_vector).then_some(b'{'));
         for at in range.clone() {
-            out.extend((at > range.start).then_some(b','));
+            out.extend((at > range.start).then_some(if is_vector { b' ' } else { b',' }));
             write_item(&items, at, out);
         }
-        out.push(b'}');
+        out.extend((!is_vector).then_some(b'}'));
     }))
 }
 

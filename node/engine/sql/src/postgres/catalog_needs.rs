@@ -25,12 +25,15 @@ use crate::walk::walk;
 /// The columns whose values are not known from a listing alone.
 const DETAILED_COLUMNS: [&str; 4] = ["definition", "view_definition", "reltuples", "n_live_tup"];
 
+/// The columns of a table's row that depend on its keys.
+const KEYED_COLUMNS: [&str; 4] = ["relhasindex", "relhastriggers", "hasindexes", "hastriggers"];
+
 /// What a query reads of the catalogue.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CatalogNeeds {
     pub lists_schemas: bool,
-    /// Whether it needs the keys of its relations.
-    pub lists_keys: bool,
+    /// Chooses the relations whose keys it needs. Their indexes are listed with them.
+    pub keyed: Vec<RelationFilter>,
     pub relations: Vec<(Detail, RelationFilter)>,
 }
 
@@ -62,6 +65,8 @@ impl CatalogNeeds {
             let detail = match relation.schema_and_name().1 {
                 "pg_attribute" | "pg_attrdef" | "columns" => Detail::Columns,
                 name @ ("pg_constraint"
+                | "pg_index"
+                | "pg_indexes"
                 | "table_constraints"
                 | "key_column_usage"
                 | "referential_constraints"
@@ -70,11 +75,19 @@ impl CatalogNeeds {
                     if name == "constraint_column_usage" {
                         filter = RelationFilter::default();
                     }
-                    needs.lists_keys = true;
+                    needs.keyed.push(filter.clone());
                     Detail::Name
                 }
                 "pg_description" => Detail::Definition,
-                "pg_class" | "pg_tables" | "pg_views" | "pg_matviews" | "pg_stat_user_tables" | "tables" | "views" => {
+                name @ ("pg_class" | "pg_tables") => {
+                    // The name and the OID of an index do not tell its table.
+                    if finder.asks_for_indexes && name == "pg_class" {
+                        filter = RelationFilter { schemas: filter.schemas, ..Default::default() };
+                    }
+                    needs.keyed.extend((finder.asks_for_indexes || finder.shows_keys).then(|| filter.clone()));
+                    finder.detail.unwrap_or(Detail::Name)
+                }
+                "pg_views" | "pg_matviews" | "pg_stat_user_tables" | "tables" | "views" => {
                     finder.detail.unwrap_or(Detail::Name)
                 }
                 other => {
@@ -83,6 +96,10 @@ impl CatalogNeeds {
                 }
             };
             needs.relations.push((detail, filter));
+        }
+        if let Some(needs) = finder.needs.as_mut().filter(|it| finder.defines_keys && it.keyed.is_empty()) {
+            needs.keyed.push(RelationFilter::default());
+            needs.relations.push((Detail::Name, RelationFilter::default()));
         }
         Ok(finder.needs)
     }
@@ -94,6 +111,12 @@ struct NeedFinder {
     read: Vec<(&'static SystemRelation, RelationFilter)>,
     /// What the columns that the query names need of the relations that it lists.
     detail: Option<Detail>,
+    /// Whether a condition chooses the `relkind` of indexes.
+    asks_for_indexes: bool,
+    /// Whether it has one of [`KEYED_COLUMNS`].
+    shows_keys: bool,
+    /// Whether it looks up the definition of a key or an index.
+    defines_keys: bool,
     /// For each SELECT that the walk is in, its relations of the catalogue.
     scopes: Vec<Vec<RelationUse>>,
 }
@@ -111,7 +134,7 @@ impl VisitorMut for NeedFinder {
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
         let uses = filtered_uses(select, self.scopes.last().map_or(&[], Vec::as_slice));
         if !uses.is_empty() && select.projection.iter().any(|item| tree::expression_of(item).is_none()) {
-            self.detail = Some(Detail::Columns);
+            (self.detail, self.shows_keys) = (Some(Detail::Columns), true);
         }
         self.scopes.push(uses);
         ControlFlow::Continue(())
@@ -131,7 +154,9 @@ impl VisitorMut for NeedFinder {
     }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        self.asks_for_indexes |= chooses_indexes(expr);
         match column_of(expr) {
+            Some((_, name)) if KEYED_COLUMNS.contains(&name.as_str()) => self.shows_keys = true,
             Some((_, name)) if name == "relnatts" => self.detail = Some(Detail::Columns),
             Some((_, name)) if DETAILED_COLUMNS.contains(&name.as_str()) => {
                 self.detail = self.detail.max(Some(Detail::Definition))
@@ -142,7 +167,7 @@ impl VisitorMut for NeedFinder {
         let needs = self.needs.get_or_insert_default();
         let filter = filter_of_key(self.scopes.last().map_or(&[], Vec::as_slice), key);
         match lookup {
-            Lookup::KeyDefinition => {}
+            Lookup::KeyDefinition | Lookup::IndexDefinition => self.defines_keys = true,
             Lookup::SchemaOid | Lookup::SchemaName | Lookup::MayWriteSchema => needs.lists_schemas = true,
             Lookup::Comment | Lookup::ColumnComment | Lookup::ViewQuery | Lookup::Bytes => {
                 needs.relations.push((Detail::Definition, filter))
@@ -154,6 +179,16 @@ impl VisitorMut for NeedFinder {
         }
         ControlFlow::Continue(())
     }
+}
+
+fn chooses_indexes(condition: &Expr) -> bool {
+    let (column, values) = match condition {
+        Expr::BinaryOp { left, op: BinaryOperator::Eq, right } => (left, std::slice::from_ref(right.as_ref())),
+        Expr::InList { expr, list, negated: false } => (expr, &list[..]),
+        _ => return false,
+    };
+    column_of(column).is_some_and(|(_, name)| name == "relkind")
+        && values.iter().any(|it| constant_text(it) == Some("i"))
 }
 
 /// Returns the relations in FROM, each with what the conditions say about the rows that matter.
@@ -257,7 +292,7 @@ fn role_of(uses: &[RelationUse], expr: &Expr) -> Option<(usize, Role)> {
         (_, "nspname" | "schemaname" | "table_schema") => Role::Schema,
         (_, "relname" | "tablename" | "viewname" | "matviewname" | "table_name") => Role::Name,
         ("pg_namespace", "oid") | (_, "relnamespace") => Role::SchemaOid,
-        ("pg_class", "oid") | (_, "attrelid" | "conrelid" | "adrelid" | "objoid" | "relid") => Role::Oid,
+        ("pg_class", "oid") | (_, "attrelid" | "conrelid" | "indrelid" | "adrelid" | "objoid" | "relid") => Role::Oid,
         _ => return None,
     };
     Some((at, role))

@@ -1,7 +1,7 @@
-//! Folds the queries that can have no rows, because they ask for indexes, triggers or the like.
+//! Folds the queries that can have no rows, because they ask for triggers, enums or the like.
 //!
 //! ```text
-//! before:  SELECT relname, pg_get_indexdef(indexrelid) AS d FROM pg_class JOIN pg_index ON … ORDER BY 2
+//! before:  SELECT relname, pg_get_triggerdef(t.oid) AS d FROM pg_class JOIN pg_trigger t ON … ORDER BY 2
 //! after:   SELECT CAST(NULL AS name) AS relname, NULL AS d WHERE false
 //! ```
 //!

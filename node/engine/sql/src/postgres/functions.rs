@@ -56,14 +56,13 @@ const RULES: &[(&str, &str)] = &[
         "pg_table_size(r), pg_relation_size(r), pg_total_relation_size(r)",
         "pg_lookup('bytes', pg_lookup('oid', r))::BIGINT",
     ),
-    ("pg_indexes_size(r)", "0"),
+    ("pg_indexes_size(r), pg_stat_get_numscans(r)", "0"),
+    ("pg_partition_ancestors(r)", "unnest(generate_series(1, 0))"),
     ("pg_database_size(d), pg_tablespace_size(t)", "NULL::BIGINT"),
     ("pg_get_constraintdef(o), pg_get_constraintdef(o, p)", "pg_lookup('key definition', o)"),
-    (
-        "pg_get_indexdef(o), pg_get_indexdef(o, n, p), \
-         pg_get_partkeydef(r), pg_get_serial_sequence(r, c), shobj_description(o, c)",
-        "NULL::TEXT",
-    ),
+    ("pg_get_indexdef(o)", "pg_lookup('index definition', concat_ws(':', o, 0, false))"),
+    ("pg_get_indexdef(o, n, p)", "pg_lookup('index definition', concat_ws(':', o, n, p))"),
+    ("pg_get_partkeydef(r), pg_get_serial_sequence(r, c), shobj_description(o, c)", "NULL::TEXT"),
     // The catalogue has only what the caller may read.
     (
         "has_table_privilege(r, p), has_table_privilege(u, r, p), has_any_column_privilege(r, p), \
@@ -81,6 +80,10 @@ const RULES: &[(&str, &str)] = &[
     ("generate_series(a, b)", "unnest(generate_series(a, b))"),
     ("generate_series(a, b, s)", "unnest(generate_series(a, b, s))"),
     ("generate_subscripts(a, d)", "unnest(generate_series(1, array_length(a, d)::BIGINT))"),
+    (
+        "_pg_expandarray(a)",
+        "named_struct('x', unnest(a), 'n', unnest(generate_series(1, array_length(a, 1)::BIGINT))::INT)",
+    ),
     ("string_to_table(s, d)", "unnest(string_to_array(s, d))"),
     ("array_remove(a, e)", "CASE WHEN e IS NULL THEN array_compact(a) ELSE array_remove_all(a, e) END"),
     ("array_replace(a, e, f)", "array_replace_all(a, e, f)"),
@@ -208,6 +211,7 @@ fn rewrite_call(expr: &mut Expr, settings: &SessionSettings) -> Result<()> {
     let (name, arguments) = (tree::function_name(call), tree::arguments(call));
     let is_plain = call.over.is_none() && call.filter.is_none() && call.within_group.is_empty();
     match (name.as_str(), &arguments[..]) {
+        ("_pg_expandarray", [_]) => *expr = expanded(&name, &arguments)?,
         _ if call.name.0.len() > 1 => {}
         ("to_jsonb", [_]) if is_plain => {
             *expr = expanded(&name, &arguments)?;

@@ -31,6 +31,8 @@ pub enum Lookup {
     Bytes,
     /// Its key is the OID of a constraint.
     KeyDefinition,
+    /// Its key is `OID:POSITION:IS_PRETTY`, where the position 0 stands for the whole index.
+    IndexDefinition,
     /// The key of these is a schema.
     SchemaOid,
     SchemaName,
@@ -51,6 +53,7 @@ impl Lookup {
             "column comment" => Self::ColumnComment,
             "view query" => Self::ViewQuery,
             "key definition" => Self::KeyDefinition,
+            "index definition" => Self::IndexDefinition,
             "bytes" => Self::Bytes,
             "schema oid" => Self::SchemaOid,
             "schema name" => Self::SchemaName,

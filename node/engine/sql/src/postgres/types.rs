@@ -3,7 +3,7 @@
 use arrow::datatypes::{DataType, Field};
 
 /// The key, in a field's metadata, of the name of a type that Arrow lacks: `oid` on integers; `name`, `char`,
-/// `varchar`, `json` or `jsonb` on text.
+/// `varchar`, `json` or `jsonb` on text; `int2vector` or `oidvector` on lists.
 pub const TYPE_KEY: &str = "shoal.postgres_type";
 
 /// The key under which Delta tables keep `varchar(n)` and `char(n)`.
@@ -50,10 +50,12 @@ types! {
     NAME = (19, 1003, "name", "name", 64, 'S', "namerecv");
     INT8 = (20, 1016, "int8", "bigint", 8, 'N', "int8recv");
     INT2 = (21, 1005, "int2", "smallint", 2, 'N', "int2recv");
+    INT2VECTOR = (22, 1006, "int2vector", "int2vector", -1, 'A', "int2vectorrecv");
     INT4 = (23, 1007, "int4", "integer", 4, 'N', "int4recv");
     REGPROC = (24, 1008, "regproc", "regproc", 4, 'N', "regprocrecv");
     TEXT = (25, 1009, "text", "text", -1, 'S', "textrecv");
     OID = (26, 1028, "oid", "oid", 4, 'N', "oidrecv");
+    OIDVECTOR = (30, 1013, "oidvector", "oidvector", -1, 'A', "oidvectorrecv");
     JSON = (114, 199, "json", "json", -1, 'U', "json_recv");
     FLOAT4 = (700, 1021, "float4", "real", 4, 'N', "float4recv");
     FLOAT8 = (701, 1022, "float8", "double precision", 8, 'N', "float8recv");
@@ -102,6 +104,8 @@ impl ColumnType {
         }
         // Metadata may outlive a cast, so it counts only where it fits the values.
         let base = match (plain.base.name, field.metadata().get(TYPE_KEY).map(String::as_str)) {
+            ("int2", Some("int2vector")) if plain.is_array => return PgType::INT2VECTOR.into(),
+            ("int8", Some("oidvector")) if plain.is_array => return PgType::OIDVECTOR.into(),
             ("int4" | "int8", Some("oid")) => PgType::OID,
             ("text", Some("name")) => PgType::NAME,
             ("text", Some("char")) => PgType::CHAR,
@@ -172,6 +176,16 @@ impl ColumnType {
     fn numeric(precision: u8, scale: i8) -> Self {
         let typmod = ((i32::from(precision) << 16) | (i32::from(scale) & 0x7ff)) + HEADER_BYTES;
         Self { typmod, ..PgType::NUMERIC.into() }
+    }
+
+    /// Returns the array that holds the values of an `int2vector` or `oidvector`, and any other type as it is.
+    #[must_use]
+    pub fn without_vector(self) -> Self {
+        match self.base {
+            PgType::INT2VECTOR if !self.is_array => Self { base: PgType::INT2, is_array: true, ..self },
+            PgType::OIDVECTOR if !self.is_array => Self { base: PgType::OID, is_array: true, ..self },
+            _ => self,
+        }
     }
 
     pub fn oid(&self) -> u32 {

@@ -16,6 +16,8 @@ pub struct DeclaredKey {
     pub columns: Vec<String>,
     pub is_enforced: bool,
     pub is_deferred: bool,
+    /// Whether the statement is `CREATE UNIQUE INDEX`.
+    pub is_index: bool,
     /// Whether a constraint of the same name makes the declaration do nothing.
     pub if_not_exists: bool,
 }
@@ -38,7 +40,7 @@ pub struct DeclaredIdentity {
 
 impl DeclaredKey {
     fn new(name: Option<String>, kind: DeclaredKeyKind, columns: Vec<String>) -> Self {
-        Self { name, kind, columns, is_enforced: true, is_deferred: false, if_not_exists: false }
+        Self { name, kind, columns, is_enforced: true, is_deferred: false, is_index: false, if_not_exists: false }
     }
 }
 
@@ -115,10 +117,11 @@ impl StatementParser {
         }
         self.treatment_of_nulls()?;
         let mut alter = AlterTable::default();
-        alter
-            .columns
-            .keys
-            .push(DeclaredKey { if_not_exists, ..DeclaredKey::new(name, DeclaredKeyKind::Unique, columns) });
+        alter.columns.keys.push(DeclaredKey {
+            if_not_exists,
+            is_index: true,
+            ..DeclaredKey::new(name, DeclaredKeyKind::Unique, columns)
+        });
         Ok((table, TableAction::Alter(Box::new(alter))))
     }
 

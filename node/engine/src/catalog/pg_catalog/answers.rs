@@ -27,13 +27,17 @@ impl CatalogFacts {
         if lookup == Lookup::KeyDefinition {
             self.key_definitions().for_each(|(oid, text)| answer(oid.to_string(), text));
         }
+        if lookup == Lookup::IndexDefinition {
+            self.index_definitions().into_iter().for_each(|(key, text)| answer(key, text));
+        }
         let visible = self.visible_oids();
         for Relation { oid, schema, name, may_write, details, .. } in self.all_relations() {
             let is_visible = visible.get(name.as_str()) == Some(oid);
             let whole = || format!("{}.{}", quote_ident(schema), quote_ident(name));
             let shortest = || if is_visible { quote_ident(name) } else { whole() };
             let value = match lookup {
-                Lookup::SchemaOid | Lookup::SchemaName | Lookup::MayWriteSchema | Lookup::KeyDefinition => break,
+                Lookup::SchemaOid | Lookup::SchemaName | Lookup::MayWriteSchema => break,
+                Lookup::KeyDefinition | Lookup::IndexDefinition => break,
                 Lookup::Oid | Lookup::OptionalOid => {
                     [whole(), shortest()].into_iter().for_each(|name| answer(name, oid.to_string()));
                     None
@@ -59,7 +63,7 @@ impl CatalogFacts {
     }
 
     /// Returns the relation that each bare name means.
-    fn visible_oids(&self) -> HashMap<&str, u32> {
+    pub(super) fn visible_oids(&self) -> HashMap<&str, u32> {
         let path = [PG_CATALOG, TEMPORARY_SCHEMA].into_iter().chain(self.search_path.iter().map(String::as_str));
         let relations = path.rev().flat_map(|schema| self.all_relations().filter(move |it| it.schema == schema));
         relations.map(|relation| (relation.name.as_str(), relation.oid)).collect()

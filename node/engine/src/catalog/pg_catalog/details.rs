@@ -6,7 +6,7 @@ use arrow::datatypes::Schema;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 use shoal_delta::Snapshot;
-use shoal_sql::postgres::{ColumnType, Detail, query_of_view};
+use shoal_sql::postgres::{ColumnType, Detail, query_of_view, quote_ident};
 use shoal_sql::{INFORMATION_SCHEMA, SqlDialect, TableName};
 use shoal_types::{ErrorClass, QuerySource, Result};
 
@@ -43,7 +43,7 @@ impl Catalog<'_> {
     pub(super) async fn details(&self, folder: &str, found: &Found, detail: Detail) -> Result<Details> {
         let stored = async {
             match self.listed_entry(folder).await? {
-                Some(CatalogEntry::Table(table)) => table_details(&table.snapshot),
+                Some(CatalogEntry::Table(table)) => table_details(folder, &table.snapshot),
                 _ => Ok(Details::default()),
             }
         };
@@ -52,7 +52,7 @@ impl Catalog<'_> {
             (Found::Table(None), _) => stored.await,
             (Found::Table(Some(version)), _) => self.remembered(folder, *version, stored).await,
             (Found::Files(version), _) => self.remembered(folder, *version, Box::pin(self.file_details(folder))).await,
-            (Found::Entry(CatalogEntry::Table(table)), _) => table_details(&table.snapshot),
+            (Found::Entry(CatalogEntry::Table(table)), _) => table_details(folder, &table.snapshot),
             (Found::Entry(CatalogEntry::View(view, _)), _) => Box::pin(self.view_details(folder, view, detail)).await,
             (Found::Entry(CatalogEntry::Live(live)), _) => crate::live::columns_of(&live.definition).map(|schema| {
                 let query = query_of_view(&live.definition.statement).map(str::to_owned);
@@ -114,14 +114,23 @@ fn with_columns(schema: &Schema) -> Details {
     Details { columns, ..Details::default() }
 }
 
-fn table_details(Snapshot { metadata, files, .. }: &Snapshot) -> Result<Details> {
+fn table_details(folder: &str, Snapshot { metadata, files, .. }: &Snapshot) -> Result<Details> {
     let (schema, mut columns) = (metadata.schema()?, Vec::new());
+    let identities = metadata.identity_columns()?;
     for (field, rules) in schema.fields().iter().zip(metadata.column_rules()?) {
         let column_type = rules.length().map_or_else(|| ColumnType::of_field(field), ColumnType::varchar);
         let (is_required, comment) = (!field.is_nullable(), field.metadata().get("comment").cloned());
         let default = rules.default.map(|text| shoal_sql::shown_rule(&text, &schema));
+        let is_numbered = identities.iter().any(|it| it.column == *field.name());
+        let default = default.or_else(|| is_numbered.then(|| serial_default(folder, field.name())));
         columns.push(Column { is_required, comment, default, ..Column::new(field.name(), column_type) });
     }
     let (bytes, rows) = (files.iter().map(|file| file.bytes).sum(), files.iter().map(|file| file.live_rows).sum());
     Ok(Details { comment: metadata.comment.clone(), query: None, bytes, rows, columns })
+}
+
+/// Returns the default of a `serial` column in PostgreSQL, by which tools know that the server numbers the rows.
+fn serial_default(folder: &str, column: &str) -> String {
+    let table = folder.rsplit('/').next().unwrap_or_default();
+    format!("nextval('{}'::regclass)", quote_ident(&format!("{table}_{column}_seq")).replace('\'', "''"))
 }

@@ -17,22 +17,24 @@ pub(super) type KeyRow = BTreeMap<&'static str, String>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Key {
-    is_primary: bool,
-    is_enforced: bool,
-    is_deferred: bool,
-    own: KeyPlace,
+    pub is_primary: bool,
+    pub is_enforced: bool,
+    pub is_deferred: bool,
+    /// Whether it is listed only as an index.
+    is_index: bool,
+    pub own: KeyPlace,
     /// What a foreign key references.
-    parent: Option<KeyPlace>,
+    pub parent: Option<KeyPlace>,
 }
 
 /// A constraint and its columns in one table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct KeyPlace {
+pub(super) struct KeyPlace {
     schema: String,
     table: String,
-    constraint: String,
+    pub constraint: String,
     /// Each with its position in the table, from 1.
-    columns: Vec<(String, usize)>,
+    pub columns: Vec<(String, usize)>,
 }
 
 impl Catalog<'_> {
@@ -48,9 +50,9 @@ impl Catalog<'_> {
                 let constraint = its_keys.filter(is_referenced).map(|it| it.name).next().unwrap_or_default();
                 parent = Some(KeyPlace::new(&name.folder, table.as_ref(), constraint, columns));
             }
-            let TableKey { name, columns, kind, is_enforced, is_deferred, .. } = key;
+            let TableKey { name, columns, kind, is_enforced, is_deferred, is_index, .. } = key;
             let own = KeyPlace::new(folder, Some(&table), name, columns);
-            keys.push(Key { is_primary: kind == KeyKind::Primary, is_enforced, is_deferred, own, parent });
+            keys.push(Key { is_primary: kind == KeyKind::Primary, is_enforced, is_deferred, is_index, own, parent });
         }
         Ok(keys)
     }
@@ -73,11 +75,15 @@ impl KeyPlace {
         Self { schema: schema.to_owned(), table: table.to_owned(), constraint, columns }
     }
 
-    fn names(&self) -> String {
+    pub(super) fn index_oid(&self) -> u32 {
+        oid_of(&format!("{}/{}/{}/index", self.schema, self.table, self.constraint))
+    }
+
+    pub(super) fn names(&self) -> String {
         self.columns.iter().map(|(name, _)| quote_ident(name)).collect::<Vec<_>>().join(", ")
     }
 
-    fn positions(&self) -> String {
+    pub(super) fn positions(&self) -> String {
         self.columns.iter().map(|(_, at)| at.to_string()).collect::<Vec<_>>().join(" ")
     }
 }
@@ -115,7 +121,8 @@ impl Key {
         set("convalidated", is_enforced);
         set("enforced", &word(*is_enforced));
         set("conislocal connoinherit", &true);
-        set("contypid conindid conparentid confrelid coninhcount", &0);
+        set("conindid", &self.parent.as_ref().unwrap_or(own).index_oid());
+        set("contypid conparentid confrelid coninhcount", &0);
         set("constraint_catalog table_catalog unique_constraint_catalog", &CATALOG);
         set("constraint_schema table_schema", &own.schema);
         set("table_name", &own.table);
@@ -136,7 +143,10 @@ impl Key {
 impl CatalogFacts {
     /// Returns `None` for a relation that does not list keys.
     pub(super) fn key_rows(&self, relation: &str) -> Option<Vec<KeyRow>> {
-        let keys = self.relations.iter().flat_map(|table| table.keys.iter().map(move |key| (key, key.row(table))));
+        let keys = self
+            .relations
+            .iter()
+            .flat_map(|table| table.keys.iter().filter(|key| !key.is_index).map(move |key| (key, key.row(table))));
         let by_column = |place: &KeyPlace, row: KeyRow, is_foreign: bool| {
             let of_column = |((name, _), at): (&(String, usize), usize)| {
                 let mut row = row.clone();
@@ -149,6 +159,7 @@ impl CatalogFacts {
         };
         Some(match relation {
             "pg_constraint" | "table_constraints" => keys.map(|(_, row)| row).collect(),
+            "pg_index" | "pg_indexes" => self.index_rows(),
             "referential_constraints" => keys.filter(|(key, _)| key.parent.is_some()).map(|(_, row)| row).collect(),
             "key_column_usage" => keys.flat_map(|(key, row)| by_column(&key.own, row, key.parent.is_some())).collect(),
             "constraint_column_usage" => {

@@ -44,7 +44,7 @@ impl CatalogFacts {
 }
 
 fn field(SystemColumn { name, column_type, .. }: &SystemColumn) -> Field {
-    let data_type = match column_type.base.name {
+    let data_type = match column_type.without_vector().base.name {
         "bool" => DataType::Boolean,
         "int2" => DataType::Int16,
         "int4" => DataType::Int32,
@@ -54,12 +54,13 @@ fn field(SystemColumn { name, column_type, .. }: &SystemColumn) -> Field {
         "timestamptz" => DataType::Timestamp(TimeUnit::Microsecond, Some(shoal_optimizer::UTC.into())),
         _ => DataType::Utf8,
     };
+    let is_list = column_type.without_vector().is_array;
+    let field = Field::new(*name, if is_list { DataType::new_list(data_type, true) } else { data_type }, true);
     match column_type.base.name {
-        _ if column_type.is_array => Field::new(*name, DataType::new_list(data_type, true), true),
-        own @ ("oid" | "char") => {
-            Field::new(*name, data_type, true).with_metadata(HashMap::from([(TYPE_KEY.to_owned(), own.to_owned())]))
+        own @ ("oid" | "char" | "int2vector" | "oidvector") if !column_type.is_array => {
+            field.with_metadata(HashMap::from([(TYPE_KEY.to_owned(), own.to_owned())]))
         }
-        _ => Field::new(*name, data_type, true),
+        _ => field,
     }
 }
 
@@ -99,7 +100,7 @@ impl SystemTable {
                 (&self.relation.columns[at], self.schema.field(at).data_type());
             if let Some(keys) = &keys {
                 let texts = keys.iter().map(|row| row.get(name));
-                return match column_type.is_array {
+                return match column_type.without_vector().is_array {
                     true => {
                         let numbers = texts.map(|text| Some(text?.split(' ').map(|number| number.parse().ok())));
                         cast(&ListArray::from_iter_primitive::<Int16Type, _, _>(numbers), to)

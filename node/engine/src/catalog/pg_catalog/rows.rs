@@ -5,8 +5,9 @@ use shoal_sql::{Setting, TEMPORARY_SCHEMA};
 
 use super::{CatalogFacts, Column, Relation, RelationKind, oid_of};
 
-/// The only row of `pg_am`. Tools would write any other into their CREATE TABLE.
-const DEFAULT_METHOD: u32 = 2;
+/// The OIDs of the default access methods. Tools would write any other into their CREATE TABLE.
+const HEAP: u32 = 2;
+const BTREE: u32 = 403;
 
 /// The thing that a row describes.
 pub(super) enum Row<'a> {
@@ -19,6 +20,8 @@ pub(super) enum Row<'a> {
     Type(ColumnType),
     Setting(&'a Setting, &'a str),
     Keyword(&'a str),
+    /// An access method, with its name and its kind.
+    Method(u32, &'a str, char),
 }
 
 impl CatalogFacts {
@@ -34,13 +37,19 @@ impl CatalogFacts {
             _ if of.is_empty => Vec::new(),
             "pg_namespace" | "schemata" => self.schemas.keys().map(|name| Row::Schema(name)).collect(),
             "pg_class" => relations(|_| true).collect(),
-            "tables" => relations(|kind| kind != RelationKind::MaterializedView).collect(),
+            "tables" => {
+                relations(|kind| !matches!(kind, RelationKind::MaterializedView | RelationKind::Index)).collect()
+            }
             "pg_tables" | "pg_stat_user_tables" => {
                 relations(|kind| matches!(kind, RelationKind::Table | RelationKind::Files)).collect()
             }
             "pg_views" | "views" => relations(|kind| kind == RelationKind::View).collect(),
             "pg_matviews" => relations(|kind| kind == RelationKind::MaterializedView).collect(),
-            "pg_attribute" | "columns" => columns.collect(),
+            "pg_attribute" => columns.collect(),
+            "columns" => {
+                columns.filter(|row| !matches!(row, Row::Column(it, ..) if it.kind == RelationKind::Index)).collect()
+            }
+            "pg_am" => vec![Row::Method(HEAP, "heap", 't'), Row::Method(BTREE, "btree", 'i')],
             "pg_attrdef" => columns.filter(has("adbin")).collect(),
             "pg_description" => relations(|_| true).chain(columns).filter(has("description")).collect(),
             "pg_type" => TYPES
@@ -68,6 +77,9 @@ impl CatalogFacts {
             (Row::Schema(schema), "oid") => text(oid_of(schema)),
             (Row::Schema(schema), "nspname" | "schema_name") => text(schema),
             (Row::Relation(relation), _) => relation_value(relation, name),
+            (Row::Method(oid, ..), "oid") => text(oid),
+            (Row::Method(_, method, _), "amname") => text(method),
+            (Row::Method(.., kind), "amtype") => text(kind),
             (Row::Type(of), _) => type_value(*of, name),
             (Row::Setting(setting, _), "name") => text(setting.name),
             (Row::Setting(setting, _), "short_desc") => text(setting.description),
@@ -93,6 +105,7 @@ fn relation_value(relation: &Relation, name: &str) -> Option<String> {
         RelationKind::Table | RelationKind::Files => ('r', "BASE TABLE"),
         RelationKind::View => ('v', "VIEW"),
         RelationKind::MaterializedView => ('m', "VIEW"),
+        RelationKind::Index => ('i', "INDEX"),
     };
     match name {
         "oid" | "relid" | "objoid" => text(oid),
@@ -102,7 +115,11 @@ fn relation_value(relation: &Relation, name: &str) -> Option<String> {
         "relkind" => text(letter),
         "table_type" => text(words),
         "relpersistence" => text(if schema == TEMPORARY_SCHEMA { 't' } else { 'p' }),
-        "relam" if *kind == RelationKind::Table => text(DEFAULT_METHOD),
+        "relam" if *kind == RelationKind::Table => text(HEAP),
+        "relam" if *kind == RelationKind::Index => text(BTREE),
+        "relhasindex" | "hasindexes" => text(relation.unique_keys().next().is_some()),
+        // PostgreSQL checks foreign keys with triggers on both tables, and psql looks for them only if there may be some.
+        "relhastriggers" | "hastriggers" => text(!relation.keys.is_empty()),
         "relnatts" => text(details.columns.len()),
         "reltuples" => details.rows.map_or(text(-1), text),
         "n_live_tup" => text(details.rows?),
@@ -148,7 +165,7 @@ fn type_value(of: ColumnType, name: &str) -> Option<String> {
         "typreceive" => function("recv"),
         "typsend" => function("send"),
         "data_type" => text(if is_array { "ARRAY" } else { base.sql_name }),
-        "typelem" if is_array => text(base.oid),
+        "typelem" if of.without_vector().is_array => text(of.without_vector().base.oid),
         _ if is_array => None,
         "typarray" => text(base.array_oid),
         "character_maximum_length" => text(of.characters_max()?),
