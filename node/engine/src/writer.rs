@@ -58,7 +58,7 @@ pub(crate) use self::encoder::FileFormat;
 pub(crate) use self::exec::{WriteExec, WriteStep};
 pub(crate) use self::folder::FolderMode;
 pub(crate) use self::identity::{NumberedColumn, always_generated};
-pub(crate) use self::load::load_function;
+pub(crate) use self::load::{LOAD, load_function};
 pub(crate) use self::read_partitions::{PartitionCondition, ReadPartitions};
 pub(crate) use self::row_rules::{RowRule, RowRules};
 pub(crate) use self::rules_step::JudgedRows;

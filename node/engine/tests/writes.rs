@@ -69,11 +69,11 @@ async fn many_tasks_with_few_rows_make_one_file_and_each_partition_value_gets_on
 async fn a_value_that_a_late_task_cannot_store_leaves_nothing() {
     let mesh = Mesh::new(2);
     let rows: String = (0..20_000).map(|id| format!("{id}\n")).collect();
-    mesh.put("raw/rows.csv", format!("id\n{rows}many\n"));
+    mesh.put("raw/rows.csv", format!("id\n{rows}99999999999\n"));
     mesh.sql("CREATE TABLE shop.t (id INT, k INT) PARTITIONED BY (k)").await.unwrap();
     let names = mesh.names();
     let error = mesh.sql("INSERT INTO shop.t SELECT id, 1 FROM 'raw/rows.csv'").await.err().unwrap().to_string();
-    assert!(error.contains("'many'") && error.contains("column id"), "{error}");
+    assert!(error.contains("'99999999999'") && error.contains("column id"), "{error}");
     assert_eq!(mesh.names(), names);
 }
 

@@ -24,6 +24,7 @@ use shoal_types::Result;
 
 use super::request::StatementRequest;
 use crate::planner::PreparedQuery;
+use crate::writer::LOAD;
 
 /// A DOUBLE holds every decimal of so many digits.
 const DOUBLE_DIGITS: u8 = 15;
@@ -188,9 +189,12 @@ fn named_uses(node: &LogicalPlan, outputs: &[ColumnUse]) -> DfResult<Vec<(Column
                     return Ok(TreeNodeRecursion::Jump);
                 }
                 Expr::ScalarFunction(call) if call.name() == RowAction::ASSIGN => {
-                    let [Expr::Column(value), target, _] = &call.args[..] else {
-                        return Ok(TreeNodeRecursion::Continue);
+                    let [value, target, _] = &call.args[..] else { return Ok(TreeNodeRecursion::Continue) };
+                    let value = match value {
+                        Expr::ScalarFunction(load) if load.name() == LOAD => &load.args[0],
+                        value => value,
                     };
+                    let Expr::Column(value) = value else { return Ok(TreeNodeRecursion::Continue) };
                     uses.push((value.clone(), type_of(target).map_or(ColumnUse::Computed, ColumnUse::Stored)));
                     return Ok(TreeNodeRecursion::Jump);
                 }

@@ -16,6 +16,9 @@ use shoal_types::{Error, ErrorCode, Result};
 use super::assign::{convert, first_failing, used_items};
 use crate::statements::lossless::is_lossless;
 
+/// The name of [`load_function`].
+pub(crate) const LOAD: &str = "__shoal_load";
+
 /// It holds the digits of any number that a column of a table can come close to.
 const WIDE_DECIMAL: DataType = DataType::Decimal256(76, 37);
 
@@ -125,7 +128,7 @@ struct Load(Signature);
 
 impl ScalarUDFImpl for Load {
     fn name(&self) -> &'static str {
-        "__shoal_load"
+        LOAD
     }
 
     fn signature(&self) -> &Signature {
