@@ -24,6 +24,7 @@ mod nan_bits;
 mod optimizer_rules;
 mod parquet;
 mod pivots;
+mod read_committed;
 mod records;
 mod repeated;
 #[path = "../../../simulations/src/seeds.rs"]

@@ -105,12 +105,14 @@ impl DeltaLog {
 
     /// Returns the files with new rows that other commits have added from a version on, and the next version.
     ///
-    /// It stops at the transaction's own entry, and at a change of the definition, which is a conflict anyway.
+    /// It stops at the transaction's own entry, and at a change of the definition or of the files that the transaction
+    /// removes. Those are conflicts anyway.
     pub async fn files_of_winners(&self, transaction: &Transaction, mut version: u64) -> Result<(Vec<DataFile>, u64)> {
         let mut files = Vec::new();
         while let Some(entry) = self.find_entry(version).await?
             && entry.actions.info.transaction_id() != Some(&transaction.id)
             && !entry.actions.changes_metadata
+            && !transaction.removes_same_file(self, &entry.actions)
         {
             for add in entry.actions.added.into_iter().filter(|add| add.data_change != Some(false)) {
                 files.push(self.data_file(add)?);

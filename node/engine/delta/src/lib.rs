@@ -21,6 +21,7 @@
 //! | `undecided` | guards a new name until its commit is decided |
 //! | `rename`, `relative_path` | moves a table with its history |
 //! | `pending` | keeps the entries of a transaction of several statements, and joins them |
+//! | `rebase` | moves pending entries to a later version, after others have rewritten their files |
 //! | `clone` | gives a table the files of another |
 //! | `commit_search` | tells whether a transaction was committed |
 //! | `progress` | tells how far a stream has been written |
@@ -69,6 +70,7 @@ mod partition;
 mod pending;
 mod progress;
 mod protocol;
+mod rebase;
 mod relative_path;
 mod rename;
 mod replaced_table;
@@ -107,6 +109,7 @@ pub use metadata::TableMetadata;
 pub use partition::{partition_folder, partition_value, plain_partition_value};
 pub use pending::{PendingPlace, PreparedCommit};
 pub use protocol::ColumnMapping;
+pub use rebase::PendingStatement;
 pub use rules::ColumnRules;
 pub use schema::{storable_type, type_kept_as_text};
 pub use settings::{DROP_RETENTION, FILE_RETENTION, Upkeep, checked_properties};

@@ -26,6 +26,8 @@ pub struct PendingPlace {
     pub previous: Option<String>,
     /// The partitions that its statement has read, in the words of the engine; `None` is all.
     pub read_partitions: Option<String>,
+    /// The engine's hashes of the rows that its statement has updated or inserted, if they are few.
+    pub written_rows: Vec<u64>,
 }
 
 /// A commit whose files are all in place.
@@ -38,19 +40,36 @@ pub struct PreparedCommit {
 
 /// The first line of a pending entry.
 #[derive(Serialize, Deserialize)]
-struct PendingHeader {
-    previous: Option<String>,
-    isolation: Isolation,
+pub(crate) struct PendingHeader {
+    pub previous: Option<String>,
+    pub isolation: Isolation,
     #[serde(default)]
-    read_partitions: Option<String>,
+    pub read_partitions: Option<String>,
+    #[serde(default)]
+    pub written_rows: Vec<u64>,
+    /// Whether it belongs to no statement, and its files supersede those of all earlier entries.
+    #[serde(default)]
+    pub is_rebase: bool,
 }
 
-struct PendingEntry {
-    header: PendingHeader,
+pub(crate) struct PendingEntry {
+    pub header: PendingHeader,
     metadata: Option<TableMetadata>,
     /// Its `cdc` actions.
     change_data: Vec<Value>,
-    entry: VersionEntry,
+    pub entry: VersionEntry,
+}
+
+impl PendingEntry {
+    /// Whether it only inserts, updates or deletes rows. `TRUNCATE` and overwrites are about all rows instead.
+    fn changes_single_rows(&self) -> bool {
+        let Actions { info, protocol, .. } = &self.entry.actions;
+        let is_insert = info.operation() == Some("WRITE") && info.0["operationParameters"]["mode"] == "Append";
+        (is_insert || matches!(info.operation(), Some("UPDATE" | "DELETE" | "MERGE")))
+            && self.header.isolation != Isolation::Replaces
+            && self.metadata.is_none()
+            && protocol.is_none()
+    }
 }
 
 impl DeltaLog {
@@ -61,12 +80,23 @@ impl DeltaLog {
         added: &[NewFile],
         metrics: &[(&str, u64)],
     ) -> Result<u64> {
-        let PendingPlace { previous, read_partitions, .. } = place.clone();
-        let header = PendingHeader { previous, isolation: transaction.isolation, read_partitions };
+        let PendingPlace { name, previous, read_partitions, written_rows } = place.clone();
+        let isolation = transaction.isolation;
+        let header = PendingHeader { previous, isolation, read_partitions, written_rows, is_rebase: false };
+        self.put_pending((&name, header), transaction, added, metrics).await?;
+        Ok(transaction.first_version())
+    }
+
+    pub(crate) async fn put_pending(
+        &self,
+        (name, header): (&str, PendingHeader),
+        transaction: &Transaction,
+        added: &[NewFile],
+        metrics: &[(&str, u64)],
+    ) -> Result<()> {
         let latest_ms = transaction.read.as_ref().map_or(0, |read| read.latest_ms);
         let entry = transaction.entry(added, metrics, now_ms().max(latest_ms.saturating_add(1)))?;
-        self.store.create(&place.name, [json_lines([json!(header)]), entry].concat().into()).await?;
-        Ok(transaction.first_version())
+        self.store.create(name, [json_lines([json!(header)]), entry].concat().into()).await.map(drop)
     }
 
     /// The table as `base` with the pending entries up to `last`. It keeps the version of `base`.
@@ -76,7 +106,8 @@ impl DeltaLog {
         if let Some(known) = cache.0.get(&key(last)) {
             return Ok(known);
         }
-        let snapshot = Arc::new(match newest.header.previous.as_ref().and_then(|name| cache.0.remove(&key(name))) {
+        let previous = newest.header.previous.as_ref().filter(|_| !newest.header.is_rebase);
+        let snapshot = Arc::new(match previous.and_then(|name| cache.0.remove(&key(name))) {
             Some((_, before)) => self.apply_pending(&before, vec![newest])?,
             None => self.apply_pending(base, self.pending_up_to(newest).await?)?,
         });
@@ -84,15 +115,26 @@ impl DeltaLog {
         Ok(snapshot)
     }
 
-    /// Joins the pending entries up to `last` into one commit on `base`.
-    pub async fn join_pending(&self, base: &Snapshot, last: &str, id: &str) -> Result<PreparedCommit> {
-        let entries = self.pending_up_to(self.read_pending(last).await?).await?;
+    /// Joins the pending entries up to `last` into one commit on `base`. `reads_committed` is the isolation level.
+    pub async fn join_pending(
+        &self,
+        base: &Snapshot,
+        last: &str,
+        id: &str,
+        reads_committed: bool,
+    ) -> Result<PreparedCommit> {
+        let all = self.pending_up_to(self.read_pending(last).await?).await?;
+        let entries: Vec<_> = all.iter().filter(|it| !it.header.is_rebase).collect();
         let has = |isolation: &Isolation| entries.iter().any(|it| it.header.isolation == *isolation);
         let isolation = [Isolation::Replaces, Isolation::ReadsTable, Isolation::ReadsKeys].into_iter().find(has);
         let isolation = isolation.unwrap_or(Isolation::BlindAppend);
         let mut transaction = Transaction::new(id.to_owned(), "TRANSACTION", Some(base), isolation);
+        transaction.reads_committed = reads_committed && entries.iter().all(|it| it.changes_single_rows());
         let infos: Vec<_> = entries.iter().map(|it| &it.entry.actions.info.0).collect();
-        if infos.windows(2).all(|two| ["operation", "operationParameters"].iter().all(|key| two[0][key] == two[1][key]))
+        if !infos.is_empty()
+            && infos
+                .windows(2)
+                .all(|two| ["operation", "operationParameters"].iter().all(|key| two[0][key] == two[1][key]))
         {
             transaction.operation = infos[0]["operation"].as_str().unwrap_or_default().to_owned();
             transaction.parameters = Deserialize::deserialize(&infos[0]["operationParameters"]).unwrap_or_default();
@@ -109,7 +151,7 @@ impl DeltaLog {
         let reading = entries.iter().filter(|it| it.header.isolation != Isolation::BlindAppend);
         let read_partitions = reading.map(|it| it.header.read_partitions.clone()).collect();
         let has_several = entries.len() > 1;
-        let changed = Snapshot::without_locations(self.apply_pending(base, entries)?);
+        let changed = Snapshot::without_locations(self.apply_pending(base, all)?);
         transaction.set_files(base, &changed.files);
         transaction.metadata = Some(changed.metadata.clone())
             .filter(|metadata| *metadata != base.metadata || changed.protocol != base.protocol);
@@ -146,7 +188,8 @@ impl DeltaLog {
     fn apply_pending(&self, base: &Snapshot, entries: Vec<PendingEntry>) -> Result<Snapshot> {
         let metadata = entries.iter().rev().find_map(|it| it.metadata.clone());
         let protocol = entries.iter().rev().find_map(|it| it.entry.actions.protocol.clone());
-        let mut changed = base.advance(self, entries.into_iter().map(|it| it.entry).collect())?;
+        let superseded = entries.iter().rposition(|it| it.header.is_rebase).unwrap_or(0);
+        let mut changed = base.advance(self, entries.into_iter().skip(superseded).map(|it| it.entry).collect())?;
         (changed.version, changed.anchor) = (base.version, base.anchor.clone());
         changed.open_entries = base.open_entries;
         changed.metadata = metadata.unwrap_or(changed.metadata);
@@ -155,7 +198,7 @@ impl DeltaLog {
     }
 
     /// Returns the entries oldest first.
-    async fn pending_up_to(&self, newest: PendingEntry) -> Result<Vec<PendingEntry>> {
+    pub(crate) async fn pending_up_to(&self, newest: PendingEntry) -> Result<Vec<PendingEntry>> {
         let mut entries = vec![newest];
         while let Some(name) = entries.last().and_then(|it| it.header.previous.as_deref()) {
             if entries.len() == PENDING_ENTRIES_MAX || entries[entries.len() / 2].entry.file.file.name == name {
@@ -168,7 +211,7 @@ impl DeltaLog {
         Ok(entries)
     }
 
-    async fn read_pending(&self, name: &str) -> Result<PendingEntry> {
+    pub(crate) async fn read_pending(&self, name: &str) -> Result<PendingEntry> {
         let file = self.store.find(name).await?.ok_or_else(|| self.pending_gone())?;
         let bytes = self.store.read(&file).await?;
         let parse = || {

@@ -31,6 +31,9 @@ pub struct Transaction {
     #[serde(skip)]
     pub restored: Vec<DataFile>,
     pub isolation: Isolation,
+    /// Whether only its changes can conflict, and not what it has read. It then does nothing but change single rows.
+    #[serde(skip)]
+    pub reads_committed: bool,
     /// Whether its new files have the values of those that it removes, so that a change data feed passes it over.
     pub keeps_values: bool,
     /// How far a stream is with this commit. Another commit of the same stream rules this one out.
@@ -119,6 +122,7 @@ impl Transaction {
             removed,
             restored: Vec::new(),
             isolation,
+            reads_committed: false,
             keeps_values: false,
             progress: None,
             pending: None,
@@ -163,10 +167,6 @@ impl Transaction {
         winner: &Actions,
         was_read: &PartitionTest<'_>,
     ) -> Option<&'static str> {
-        let removes_ours = || {
-            let gone: HashSet<_> = winner.removed.iter().filter_map(|file| log.decode_path(&file.path).ok()).collect();
-            self.removed.iter().any(|file| gone.contains(&file.path))
-        };
         let changes_read_partition = || {
             let changed = winner.files().filter(|file| file.data_change != Some(false));
             let partitions: BTreeSet<_> = changed.map(|file| file.partition_values.as_ref()).collect();
@@ -175,6 +175,7 @@ impl Transaction {
         };
         let changes_what_was_read = match self.isolation {
             Isolation::BlindAppend | Isolation::Rearranges => false,
+            Isolation::ReadsTable | Isolation::ReadsKeys if self.reads_committed => false,
             Isolation::ReadsTable => winner.changes_rows() && !winner.is_blind_append() && changes_read_partition(),
             Isolation::ReadsKeys => !winner.removed.is_empty() && changes_read_partition(),
             Isolation::Replaces => winner.files().next().is_some(),
@@ -192,8 +193,13 @@ impl Transaction {
         } else if changes_what_was_read {
             Some("changed the table's rows")
         } else {
-            removes_ours().then_some("rewrote the same files")
+            self.removes_same_file(log, winner).then_some("rewrote the same files")
         }
+    }
+
+    pub(crate) fn removes_same_file(&self, log: &DeltaLog, winner: &Actions) -> bool {
+        let gone: HashSet<_> = winner.removed.iter().filter_map(|file| log.decode_path(&file.path).ok()).collect();
+        self.removed.iter().any(|file| gone.contains(&file.path))
     }
 
     /// Writes the log entry, as JSON lines.

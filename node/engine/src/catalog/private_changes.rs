@@ -137,7 +137,7 @@ impl Catalog<'_> {
         let name = self.new_scratch_name(&home)?;
         let previous = self.with_transaction(|it| it.changes.entries.get(&home).cloned())?;
         self.planned_entries().push(PlannedEntry { home, name: name.clone(), is_left_to_job: false });
-        Some(PendingPlace { name, previous, read_partitions: None })
+        Some(PendingPlace { name, previous, read_partitions: None, written_rows: Vec::new() })
     }
 
     /// Notes that the statement's job will write a pending entry.

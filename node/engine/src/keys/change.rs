@@ -102,6 +102,10 @@ impl TableChange {
         for (key, keys) in self.new_keys().filter(|(key, _)| key.is_unique() && !is_restore) {
             let others = self.after.key_files(key, if as_whole.contains(&key) { &[] } else { kept })?;
             if let Some(value) = keys.find(reader, Search::Duplicate(&others)).await? {
+                // Each statement has checked this key, so the other row has been committed since.
+                if self.transaction.reads_committed && !key.is_deferred && !adds_keys {
+                    return Err(self.added_concurrently(key, &value));
+                }
                 let error = self.duplicate(key, &value);
                 return Err(if adds_keys { error.with_hint(self.hint_for_unverified_rows(key)) } else { error });
             }
@@ -116,16 +120,9 @@ impl TableChange {
         }
         let first = self.unchecked_version.load(Ordering::Relaxed);
         let (files, next) = self.after.log.files_of_winners(&self.transaction, first).await?;
-        let has_read_rows = self.transaction.isolation != Isolation::BlindAppend;
         for (key, keys) in self.new_keys().filter(|(key, _)| key.is_unique()) {
             if let Some(value) = keys.find(reader, Search::In(&self.after.key_files(key, &files)?)).await? {
-                // A statement that has looked for the key, such as an upsert, may succeed if it runs again.
-                let found = format!(
-                    "conflict with a concurrent write that added the key ({}) = ({value}); this statement changed nothing",
-                    key.columns.join(", ")
-                );
-                let conflict = Error::conflict(self.after.log.folder(), found);
-                return Err(if has_read_rows { conflict } else { self.duplicate(key, &value) });
+                return Err(self.added_concurrently(key, &value));
             }
         }
         self.unchecked_version.store(next, Ordering::Relaxed);
@@ -175,6 +172,18 @@ impl TableChange {
         let types = |it: &KeyFiles| Vec::from_iter(it.columns.iter().map(|it| (it.compared_as.clone(), it.is_padded)));
         let (removed, now) = (before.key_files(old, &self.transaction.removed)?, self.after.key_files(key, &[])?);
         Ok((types(&removed) == types(&now)).then_some(removed))
+    }
+
+    fn added_concurrently(&self, key: &TableKey, value: &str) -> Error {
+        if self.transaction.isolation == Isolation::BlindAppend {
+            return self.duplicate(key, value);
+        }
+        // A statement that has looked for the key, such as an upsert, may succeed if it runs again.
+        let found = format!(
+            "conflict with a concurrent write that added the key ({}) = ({value}); this statement changed nothing",
+            key.columns.join(", ")
+        );
+        Error::conflict(self.after.log.folder(), found)
     }
 
     fn duplicate(&self, key: &TableKey, value: &str) -> Error {

@@ -64,6 +64,11 @@ impl RelatedNames {
         Ok(())
     }
 
+    /// The homes of those tables that the transaction has changed.
+    pub(crate) fn changed_homes(&self) -> Vec<String> {
+        self.0.values().filter(|it| it.pending.is_some()).filter_map(|it| it.home.clone()).collect()
+    }
+
     pub(super) fn check_write(&self, name: &str) -> Result<()> {
         self.get(name)?.write_refusal.clone().map_or(Ok(()), Err)
     }

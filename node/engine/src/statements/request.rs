@@ -130,6 +130,15 @@ impl<'a> StatementRequest<'a> {
         let mut related = RelatedNames::default();
         if let Some(metadata) = transaction.metadata.as_ref().or(read.as_ref().map(|it| &it.metadata)) {
             related.add(self.catalog, &self.name.folder, metadata).await?;
+            // The check applies the transaction's changes to the latest versions of these tables.
+            let mut changed = related.changed_homes();
+            changed.retain(|home| Some(home) != self.catalog.home(&self.name.folder).ok().as_ref());
+            for home in &changed {
+                Box::pin(self.catalog.follow_commits(home)).await?;
+            }
+            if !changed.is_empty() {
+                related.add(self.catalog, &self.name.folder, metadata).await?;
+            }
         }
         write.keys = (self.name.folder.clone(), related);
         Ok(())

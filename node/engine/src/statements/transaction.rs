@@ -3,6 +3,7 @@
 mod commit;
 mod fate;
 mod journal;
+mod rounds;
 mod steps;
 
 use std::collections::BTreeSet;

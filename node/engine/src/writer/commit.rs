@@ -16,7 +16,7 @@ use shoal_exec::programs::ProgramRunner;
 use shoal_ports::TableStore;
 use shoal_types::{Error, JobId, ProgramOutput, Result, wire};
 
-use super::files::{FileWriter, REST, WriteReport, WrittenFile};
+use super::files::{FileWriter, NOTED_ROWS_MAX, REST, WriteReport, WrittenFile};
 use super::folder::publish_in_folder;
 use super::returned_rows::{ReturnedRows, with_returned_rows};
 use super::{FileLayout, FileNames, WriteDestination, WritePlan, in_place};
@@ -73,7 +73,8 @@ pub(super) async fn commit(
     reports: SendableRecordBatchStream,
 ) -> DfResult<RecordBatch> {
     let is_plain = !matches!(write.destination, WriteDestination::Table { .. });
-    let (files, mut counts, returned) = collect_files(&write.files, runner, reports, is_plain).await?;
+    let Reported { files, mut counts, returned, noted } =
+        collect_files(&write.files, runner, reports, is_plain).await?;
     let store = runner.io.table_store().ok_or_else(|| external(Error::bug("a task has no store for tables")))?;
     let folder = &write.files.folder;
     match &write.destination {
@@ -97,6 +98,9 @@ pub(super) async fn commit(
             }
             if let Some(place) = transaction.pending.as_mut().filter(|_| !keeps_other_partitions) {
                 place.read_partitions = serde_json::to_string(read).ok();
+                if counts.updated + counts.deleted > 0 && counts.updated + counts.inserted <= NOTED_ROWS_MAX as i64 {
+                    place.written_rows = noted;
+                }
             }
             let transaction = &transaction;
             let guard = KeyGuard::of_task(Arc::clone(&store), Arc::clone(&runner.io), write.keys.1.clone());
@@ -167,14 +171,22 @@ impl WrittenPartitions {
     }
 }
 
+/// What the writing tasks have reported.
+struct Reported {
+    files: Vec<WrittenFile>,
+    counts: RowCounts,
+    returned: Option<ReturnedRows>,
+    noted: Vec<u64>,
+}
+
 /// Reads the reports of the writing tasks, and writes the rows that they have left over.
 async fn collect_files(
     layout: &FileLayout,
     runner: &ProgramRunner,
     mut reports: SendableRecordBatchStream,
     needs_file: bool,
-) -> DfResult<(Vec<WrittenFile>, RowCounts, Option<ReturnedRows>)> {
-    let (mut files, mut counts) = (Vec::new(), RowCounts::default());
+) -> DfResult<Reported> {
+    let (mut files, mut counts, mut noted) = (Vec::new(), RowCounts::default(), Vec::new());
     let mut rest = FileWriter::new(layout, runner, REST.into())?;
     let mut returned = layout.returns_changes.then(|| ReturnedRows::new(&rest.schema)).transpose()?;
     while let Some(batch) = reports.try_next().await? {
@@ -182,6 +194,7 @@ async fn collect_files(
             match wire::decode(report).map_err(external)? {
                 WriteReport::File(file) => files.push(*file),
                 WriteReport::Counts(more) => counts.add(more),
+                WriteReport::Noted(more) => noted.extend(more.into_iter().take(NOTED_ROWS_MAX - noted.len())),
                 WriteReport::Returned(bytes) => {
                     for rows in StreamReader::try_new(bytes.as_ref(), None)? {
                         let rows = rows?;
@@ -201,7 +214,7 @@ async fn collect_files(
         rest.write(&RecordBatch::new_empty(Arc::clone(&rest.schema))).await?;
     }
     files.extend(rest.finish().await?);
-    Ok((files, counts, returned))
+    Ok(Reported { files, counts, returned, noted })
 }
 
 pub(super) async fn publish(

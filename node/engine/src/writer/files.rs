@@ -31,6 +31,7 @@ use super::commit::RowCounts;
 use super::encoder::FileEncoder;
 use super::physical_names::with_physical_names;
 use super::returned_rows::ReturnedRows;
+use super::row_files::hash_rows;
 use super::text_length::pad;
 use super::text_views::{keep_views, with_views_of};
 use super::{FileLayout, FileNames, in_place};
@@ -44,6 +45,9 @@ const FEW_ROWS_BYTES: usize = 4 << 20;
 
 /// All tasks together hand over at most this much.
 const HANDED_OVER_BYTES_MAX: usize = 1 << 30;
+
+/// A statement of a transaction notes the hashes of up to this many rows that it has updated or inserted.
+pub(super) const NOTED_ROWS_MAX: usize = 1024;
 
 /// What file systems allow.
 const FOLDER_NAME_BYTES_MAX: usize = 255;
@@ -60,6 +64,8 @@ pub(super) enum WriteReport {
     Counts(RowCounts),
     /// The changed rows, as an Arrow stream.
     Returned(Bytes),
+    /// The hashes of the first rows that were updated or inserted.
+    Noted(Vec<u64>),
 }
 
 /// A file that is stored and has no name yet.
@@ -83,7 +89,11 @@ pub(super) async fn write_partition(
     let (mut counts, mut few, mut few_bytes) = (RowCounts::default(), Vec::new(), 0);
     let mut has_few = may_hand_over && layout.partition_columns.is_empty();
     let mut returned = layout.returns_changes.then(|| ReturnedRows::new(&files.schema)).transpose()?;
+    let mut noted = Vec::new();
     while let Some(rows) = input.try_next().await? {
+        if layout.action.is_some() && noted.len() < NOTED_ROWS_MAX {
+            noted.extend(files.hash_written_rows(&rows, NOTED_ROWS_MAX - noted.len())?);
+        }
         returned.iter_mut().try_for_each(|returned| returned.take_changes(&rows, layout))?;
         if let Some(changes) = &mut changes {
             let changed = changed_rows(&rows, &actions_of(&rows, layout.action)?)?;
@@ -107,7 +117,7 @@ pub(super) async fn write_partition(
             }
         }
     }
-    let mut written = vec![WriteReport::Counts(counts)];
+    let mut written = vec![WriteReport::Counts(counts), WriteReport::Noted(noted)];
     written.extend(returned.map(ReturnedRows::finish).transpose()?.map(WriteReport::Returned));
     if !few.is_empty() {
         let mut stream = StreamWriter::try_new(Vec::new(), &files.schema)?;
@@ -235,6 +245,17 @@ impl<'a> FileWriter<'a> {
             self.write_run(values, &stored.slice(run.start, run.len())).await?;
         }
         Ok(())
+    }
+
+    /// Hashes the first of a query's rows that are updated or inserted, as the files will have them.
+    fn hash_written_rows(&self, rows: &RecordBatch, count_max: usize) -> DfResult<Vec<u64>> {
+        let is_written = is_among(&actions_of(rows, self.layout.action)?, &[RowAction::Insert, RowAction::Update]);
+        let rows = filter_record_batch(rows, &is_written)?;
+        let rows = conform(&rows.slice(0, count_max.min(rows.num_rows())), &self.layout.sources, &self.schema)?;
+        let rows = with_physical_names(&pad(rows, &self.layout.padded_lengths)?, &self.physical_schema)?;
+        // Rows that cannot be hashed are never merged.
+        let hashes = hash_rows(&rows.project(&self.stored_columns)?).unwrap_or_default();
+        Ok(hashes.into_iter().map(|hash| hash as u64).collect())
     }
 
     pub(super) async fn finish(mut self) -> DfResult<Vec<WrittenFile>> {

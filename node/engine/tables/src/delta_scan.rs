@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use shoal_arrow::leaf_plan_methods;
 use shoal_arrow::schema_codec::decode_schema;
 
-pub use self::columns::{MAPPED_NAMES_KEY, file_schema, find_field};
+pub use self::columns::{MAPPED_NAMES_KEY, conform, file_schema, find_field};
 use crate::scan::ScanSlice;
 use crate::snapshot::SnapshotStore;
 

@@ -75,6 +75,9 @@ struct SavedState {
     lasting_settings: Option<SessionSettings>,
     temporary: BTreeMap<String, String>,
     changes: PendingChanges,
+    /// The versions to which those changes apply.
+    #[serde(default)]
+    pins: BTreeMap<String, PinnedVersion>,
 }
 
 impl PendingChanges {
@@ -104,10 +107,9 @@ impl OpenTransaction {
         Ok(())
     }
 
-    /// Forgets the versions on which no change depends, also after a rollback to a savepoint.
+    /// Forgets the versions on which no change depends.
     pub fn release_snapshot(&mut self) {
-        let all: Vec<_> = self.savepoints.iter().map(|(_, saved)| &saved.changes).chain([&self.changes]).collect();
-        self.pins.retain(|home, _| all.iter().any(|changes| changes.depend_on(home)));
+        self.pins.retain(|home, _| self.changes.depend_on(home));
         self.snapshot_ms = None;
     }
 
@@ -170,15 +172,17 @@ impl Session {
     }
 
     fn saved(&self) -> SavedState {
-        let (changes, lasting_settings) =
-            self.transaction.as_ref().map(|it| (it.changes.clone(), it.lasting_settings.clone())).unwrap_or_default();
-        SavedState { settings: self.settings.clone(), lasting_settings, temporary: self.temporary.clone(), changes }
+        let of_transaction = |it: &OpenTransaction| (it.changes.clone(), it.pins.clone(), it.lasting_settings.clone());
+        let (changes, pins, lasting_settings) = self.transaction.as_ref().map(of_transaction).unwrap_or_default();
+        let (settings, temporary) = (self.settings.clone(), self.temporary.clone());
+        SavedState { settings, lasting_settings, temporary, changes, pins }
     }
 
     fn restore(&mut self, saved: SavedState) {
         (self.settings, self.temporary) = (saved.settings, saved.temporary);
         if let Some(transaction) = &mut self.transaction {
             (transaction.changes, transaction.lasting_settings) = (saved.changes, saved.lasting_settings);
+            transaction.pins.extend(saved.pins);
         }
     }
 }

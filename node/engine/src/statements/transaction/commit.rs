@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::fate::Fate;
 use super::journal;
+use super::rounds::CommitRounds;
 use super::steps::{CommitSteps, Step, StepAction, new_name_of};
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE, ViewDefinition};
 use crate::keys::KeyGuard;
@@ -28,12 +29,12 @@ pub(super) async fn commit(
     steps: &CommitSteps,
     task_memory_bytes: u64,
 ) -> Result<()> {
-    let committer = Committer::new(catalog, transaction)?;
+    let mut committer = Committer::new(catalog, transaction)?;
     let deciding: Vec<&Step> = steps.creations.iter().chain(&steps.contested).collect();
     deciding.iter().copied().chain(&steps.rest).try_for_each(|step| catalog.planning.check_write(&step.folder))?;
     Fate::Commit.decide(catalog, transaction).await?;
     journal::open(catalog, transaction, steps).await?;
-    if let Err(error) = committer.decide(steps).await {
+    if let Err(error) = committer.decide_in_rounds(steps).await {
         if !is_refusal(&error) {
             return Err(error);
         }
@@ -84,6 +85,7 @@ struct Committer<'a> {
     transaction: &'a OpenTransaction,
     /// The same for all attempts at the commit.
     digest: Bytes,
+    rounds: CommitRounds,
 }
 
 /// A step whose slow part is done.
@@ -101,7 +103,23 @@ enum PreparedStep {
 
 impl<'a> Committer<'a> {
     fn new(catalog: &'a Catalog<'a>, transaction: &'a OpenTransaction) -> Result<Self> {
-        Ok(Self { catalog, transaction, digest: wire::encode(&(&transaction.id, &transaction.changes))? })
+        let digest = wire::encode(&(&transaction.id, &transaction.changes))?;
+        Ok(Self { catalog, transaction, digest, rounds: CommitRounds::default() })
+    }
+
+    /// Decides the commit. At `READ COMMITTED`, it tries again after others have rewritten the same files.
+    async fn decide_in_rounds(&mut self, steps: &CommitSteps) -> Result<()> {
+        loop {
+            match Box::pin(self.decide(steps)).await {
+                Err(error) if is_refusal(&error) && self.transaction.reads_committed => {
+                    let with_ids = steps.contested.iter().map(|step| (step, self.id_of(step))).collect();
+                    if !Box::pin(self.rounds.advance(self.catalog, with_ids)).await? {
+                        return Err(error);
+                    }
+                }
+                decided => return decided,
+            }
+        }
     }
 
     /// Checks all that can be checked, and then takes the steps that can fail in quick succession.
@@ -222,7 +240,8 @@ impl<'a> Committer<'a> {
             let (log, was_read) = (self.catalog.stored_log(&step.folder)?, ReadPartitions::of_commit(&commit));
             parts.push(JointPart { log, commit, was_read });
         }
-        guard.commit_jointly((&uuid_of(&self.digest), &Uuid::new_v4().to_string()), parts, created).await
+        let id = uuid_of(&[&self.digest[..], &self.rounds.number.to_le_bytes()].concat());
+        guard.commit_jointly((&id, &Uuid::new_v4().to_string()), parts, created).await
     }
 
     async fn prepare_drop(&self, step: &Step, table: &CatalogTable, retain_ms: u64) -> Result<PreparedCommit> {
@@ -339,8 +358,8 @@ impl<'a> Committer<'a> {
                 PreparedStep::Commit(Box::new(PreparedCommit { transaction, metrics, read_partitions: None }))
             }
             StepAction::ChangeTable { last } => {
-                let base = catalog.pinned_table(folder).await?.ok_or_else(gone)?;
-                PreparedStep::Commit(self.join_pending(&base, last, step).await?)
+                let (base, last) = self.rounds.changes_of(catalog, folder, last).await?.ok_or_else(gone)?;
+                PreparedStep::Commit(self.join_pending(&base, &last, step).await?)
             }
             StepAction::PutView { home, replaces } => {
                 let (view, _) = ViewDefinition::read(catalog.store()?, home).await?.ok_or_else(gone)?;
@@ -378,7 +397,8 @@ impl<'a> Committer<'a> {
     }
 
     async fn join_pending(&self, base: &CatalogTable, last: &str, step: &Step) -> Result<Box<PreparedCommit>> {
-        let mut commit = base.log.join_pending(&base.snapshot, last, &self.id_of(step)).await?;
+        let reads_committed = self.transaction.reads_committed;
+        let mut commit = base.log.join_pending(&base.snapshot, last, &self.id_of(step), reads_committed).await?;
         let has_searched =
             [base.log.folder(), &step.folder].iter().any(|name| self.transaction.searched.contains(*name));
         if has_searched {

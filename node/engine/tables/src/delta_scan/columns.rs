@@ -76,7 +76,7 @@ fn field_id(field: &Field) -> Option<&String> {
 /// Converts a file's values to the type `wanted`. `stored` is that type with physical names.
 ///
 /// Nested fields that the file lacks are NULL, and narrower types are widened.
-pub(super) fn conform(values: &ArrayRef, stored: &DataType, wanted: &DataType) -> Result<ArrayRef, ArrowError> {
+pub fn conform(values: &ArrayRef, stored: &DataType, wanted: &DataType) -> Result<ArrayRef, ArrowError> {
     Ok(match (values.data_type(), stored, wanted) {
         (DataType::Struct(in_file), DataType::Struct(stored), DataType::Struct(wanted)) => {
             check_identified(in_file, stored)?;
