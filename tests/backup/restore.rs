@@ -79,6 +79,8 @@ fn a_foreign_key_is_restored_only_with_both_of_its_tables_and_guards_their_files
     assert!(peer.fails(1, &["mv", "-r", "k/c", "k/d"]).contains("foreign key"));
 
     peer.ok(&["restore", &folder, "--only", "k/p", "--as", "k/p_then"]);
+    let swap = "BEGIN; ALTER TABLE k.p RENAME TO old; ALTER TABLE k.p_then RENAME TO p; COMMIT";
+    assert!(peer.fails(1, &["sql", swap]).contains("is a copy"));
     peer.ok(&["sql", "DROP TABLE k.p_then"]);
     peer.ok(&["restore", &folder, "--only", "k", "--as", "whole"]);
     for statement in ["INSERT INTO k.c VALUES (9)", "DELETE FROM whole.p"] {

@@ -90,9 +90,22 @@ pub(super) async fn link_name(catalog: &Catalog<'_>, (from, table): (&str, &Tabl
     }
     let mut guard = KeyGuard::of_planner(catalog)?;
     guard.look_around(catalog, from, table).await?;
-    let mut related = Vec::new();
+    let mut related: Vec<(String, TableKey)> = Vec::new();
     for (child, references) in Box::pin(guard.children_of(from, &keys)).await? {
         related.extend(references.into_iter().map(|key| (child.name.folder.clone(), key)));
+    }
+    // A rename in a transaction leaves its links behind, and a copy of that table must not inherit them.
+    guard.look_around(catalog, to, table).await?;
+    for (child, references) in Box::pin(guard.children_of(to, &keys)).await? {
+        let is_foreign = |key: &&TableKey| child.name.folder != from && related.iter().all(|(_, it)| it.id != key.id);
+        if let Some(key) = references.iter().find(is_foreign) {
+            let (from, name) = (TableName::of_folder(from), quoted_name(&key.name));
+            let what =
+                format!("{from} is a copy of the table that the foreign key {name} of {} references", child.name);
+            let hint =
+                format!("first say ALTER TABLE {} DROP CONSTRAINT {name}, and add it again", child.name.as_sql());
+            return Err(Error::invalid(what, hint).with_code(ErrorCode::DependentObjects));
+        }
     }
     // A transaction that swaps two tables looks for the key from its earlier name.
     let any_reference = related.first().filter(|_| catalog.is_in_transaction()).map(|(_, key)| key.clone());
