@@ -64,7 +64,7 @@ fn queries_are_left_alone() {
 fn a_clause_without_effect_is_refused_by_name() {
     for (sql, named) in [
         ("CREATE TABLE s.t (a INT REFERENCES s.u ON DELETE CASCADE)", "ON DELETE CASCADE"),
-        ("CREATE TABLE s.t (a INT, UNIQUE (a))", "UNIQUE"),
+        ("CREATE TABLE s.t (a INT, UNIQUE NULLS NOT DISTINCT (a))", "NULLS NOT DISTINCT"),
         ("CREATE SOURCE s.t (a INT DEFAULT 3)", "DEFAULT"),
         ("CREATE TABLE s.t (a INT) CLUSTER BY (a)", "CLUSTER"),
         ("CREATE SOURCE s.t (a TIMESTAMP, WATERMARK FOR a AS b)", "minus a constant delay"),
