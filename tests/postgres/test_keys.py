@@ -13,7 +13,7 @@ from sqlalchemy import orm
 from sqlalchemy.dialects.postgresql import insert
 
 
-class Base(orm.DeclarativeBase):
+class Base(orm.DeclarativeBase):  # type: ignore[misc]
     pass
 
 

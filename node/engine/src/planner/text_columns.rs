@@ -13,6 +13,7 @@ mod documents;
 mod misuse;
 mod origins;
 mod rewriter;
+mod stored_groups;
 
 use std::sync::Arc;
 
@@ -79,6 +80,7 @@ impl TextFindings {
             fallbacks: std::mem::take(&mut guesses.text_fallbacks),
             expectation: match &table.reference.options {
                 options if options.has_real_types() => Expectation::Types,
+                options if options.keeps_spellings => Expectation::StoredGroups,
                 options if options.is_read_as_stored => Expectation::StoredAsWritten,
                 _ => Expectation::Unknown,
             },
@@ -148,6 +150,9 @@ impl TextColumns {
             for text in &findings.texts {
                 match text.meaning {
                     TextMeaning::Document if !query.has_documents() => {}
+                    _ if findings.expectation == Expectation::StoredGroups && !query.has_documents() => {
+                        origins.add_text(name, text, Expectation::Unknown);
+                    }
                     _ => origins.add_text(name, text, findings.expectation),
                 }
             }

@@ -63,6 +63,8 @@ pub enum TextMeaning {
         /// The one reading of those values that have any.
         partial_reading: Option<Reading>,
         is_storable: bool,
+        /// The reading by which the materialized views of 0.6.0 have grouped it, if any.
+        group_reading: Option<Reading>,
     },
     /// The column is declared as `jsonb`.
     Document,

@@ -20,6 +20,7 @@ use shoal_optimizer::{compared_operands, without_alias};
 use shoal_tables::json::documents::{function, is_document};
 
 use super::origins::{Origin, OriginScope};
+use super::stored_groups::stored_key;
 
 /// Returns whether it has changed the expression.
 pub(super) fn rewrite_expr(expr: &mut Expr, scope: &OriginScope) -> DfResult<bool> {
@@ -77,7 +78,7 @@ pub(super) fn rewrite_node(node: &mut LogicalPlan, scope: &OriginScope) -> bool 
     }
 }
 
-/// Returns a plan with the columns of a `GROUP BY` or a `DISTINCT`, if one of its keys is a document.
+/// Returns a plan with the columns of a `GROUP BY` or a `DISTINCT`, if one of its keys has an identity apart from its text.
 pub(super) fn with_equal_keys_merged(node: &LogicalPlan, scope: &OriginScope) -> DfResult<Option<LogicalPlan>> {
     let (input, mut keys, mut calls) = match node {
         LogicalPlan::Aggregate(it) => (&it.input, it.group_expr.clone(), it.aggr_expr.clone()),
@@ -87,9 +88,13 @@ pub(super) fn with_equal_keys_merged(node: &LogicalPlan, scope: &OriginScope) ->
     // The place of each of the node's columns among those of the new aggregate.
     let mut places: Vec<usize> = (0..keys.len() + calls.len()).collect();
     let key_count = keys.len();
-    for (at, key) in keys.iter_mut().enumerate().filter(|(_, key)| is_declared(key, scope)) {
+    for (at, key) in keys.iter_mut().enumerate() {
+        let identity = match is_declared(key, scope) {
+            true => Some(canonical(without_alias(key).clone())),
+            false => stored_key(without_alias(key), scope)?,
+        };
+        let Some(identity) = identity.map(|it| it.alias(format!("__shoal_identity_{at}"))) else { continue };
         places[at] = key_count + calls.len();
-        let identity = canonical(without_alias(key).clone()).alias(format!("__shoal_identity_{at}"));
         calls.push(min(std::mem::replace(key, identity).unalias()).alias(format!("__shoal_text_{at}")));
     }
     if key_count + calls.len() == places.len() {

@@ -51,6 +51,8 @@ pub(super) enum Expectation {
     Types,
     /// A column of text in a table gets the file's own text.
     StoredAsWritten,
+    /// It is a materialized view whose state has the groups of 0.6.0.
+    StoredGroups,
 }
 
 /// The columns that a pass follows.

@@ -255,6 +255,10 @@ impl TextEvidence {
                 data_type: kind.data_type.clone(),
                 partial_reading: reading,
                 is_storable: is_numbers && (has_words || kind.with_unit.is_some()),
+                group_reading: (is_local || matches!(kind.data_type, DataType::Timestamp(..))).then(|| Reading {
+                    data_type: DataType::Timestamp(TimeUnit::Microsecond, Some(UTC.into())),
+                    spelling: kind.reading().map_or(kind.spellings.first().copied(), |it| it.spelling),
+                }),
             }
         })
     }
