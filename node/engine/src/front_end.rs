@@ -103,6 +103,11 @@ pub trait ParsedQuery: Send + Sync {
         RowUse::Other
     }
 
+    /// Whether its release has put the spellings of one date into one group.
+    fn merges_equal_dates(&self) -> bool {
+        false
+    }
+
     /// Whether its language has the type `jsonb`.
     fn has_documents(&self) -> bool {
         false

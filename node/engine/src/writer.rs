@@ -206,7 +206,7 @@ impl WritePlan {
         }
         let files = if is_fixed { WriteStep::SeparateFiles(files) } else { WriteStep::Files(files) };
         let written = gather(step(files, plan)?);
-        Ok(step(WriteStep::Commit(self.clone()), written)?)
+        Ok(step(WriteStep::Commit(Box::new(self.clone())), written)?)
     }
 }
 

@@ -341,6 +341,10 @@ impl ParsedQuery for SqlQuery {
         if self.planner_version < PlannerVersion::CURRENT { RowUse::Other } else { self.row_use }
     }
 
+    fn merges_equal_dates(&self) -> bool {
+        self.planner_version >= PlannerVersion::FractionalRanks
+    }
+
     fn has_documents(&self) -> bool {
         self.planner_version >= PlannerVersion::ExactArithmetic
     }

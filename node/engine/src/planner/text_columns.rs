@@ -150,7 +150,7 @@ impl TextColumns {
             for text in &findings.texts {
                 match text.meaning {
                     TextMeaning::Document if !query.has_documents() => {}
-                    _ if findings.expectation == Expectation::StoredGroups && !query.has_documents() => {
+                    _ if findings.expectation == Expectation::StoredGroups && !query.merges_equal_dates() => {
                         origins.add_text(name, text, Expectation::Unknown);
                     }
                     _ => origins.add_text(name, text, findings.expectation),

@@ -30,7 +30,7 @@ use crate::kept_rows::KeepStep;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum WriteStep {
     Files(FileLayout),
-    Commit(WritePlan),
+    Commit(Box<WritePlan>),
     Rules(RulesStep),
     /// Like `Files`, but even few rows of a partition get a file of their own.
     SeparateFiles(FileLayout),
@@ -75,12 +75,12 @@ fn reports_schema() -> SchemaRef {
 
 impl DisplayAs for WriteExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (WriteStep::Files(files)
-        | WriteStep::SeparateFiles(files)
-        | WriteStep::Commit(WritePlan { files, .. })
-        | WriteStep::Rules(RulesStep { files, .. })) = self.step.as_ref()
-        else {
-            return write!(f, "{}: kept rows", self.name());
+        let files = match self.step.as_ref() {
+            WriteStep::Files(files) | WriteStep::SeparateFiles(files) | WriteStep::Rules(RulesStep { files, .. }) => {
+                files
+            }
+            WriteStep::Commit(write) => &write.files,
+            WriteStep::Keep(_) => return write!(f, "{}: kept rows", self.name()),
         };
         write!(f, "{}: {:?}", self.name(), files.folder)
     }

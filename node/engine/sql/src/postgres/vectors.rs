@@ -74,10 +74,12 @@ impl VectorNames {
                     *expr = tree::nested(tree::binary(tree::take(expr), BinaryOperator::Minus, tree::number(1)));
                 }
             }
-            Expr::Cast { expr: value, data_type, .. } if self.has(value) => {
-                if ColumnType::named(&data_type.to_string()).is_some_and(|to| to.base.category == 'S' && !to.is_array) {
-                    **value = tree::call("array_to_string", [tree::take(value), tree::text(" ")]);
-                }
+            Expr::Cast { expr: value, data_type, .. }
+                if self.has(value)
+                    && ColumnType::named(&data_type.to_string())
+                        .is_some_and(|to| to.base.category == 'S' && !to.is_array) =>
+            {
+                **value = tree::call("array_to_string", [tree::take(value), tree::text(" ")]);
             }
             _ => {}
         }

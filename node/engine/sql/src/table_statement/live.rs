@@ -30,7 +30,7 @@ pub struct CreateLive {
 #[derive(Debug, Clone, PartialEq)]
 pub enum LiveBody {
     Source {
-        columns: DeclaredColumns,
+        columns: Box<DeclaredColumns>,
         watermark: Option<WatermarkRule>,
         /// The names of its columns; empty without one.
         primary_key: Vec<String>,

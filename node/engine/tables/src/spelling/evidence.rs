@@ -248,6 +248,7 @@ impl TextEvidence {
         }
         // ISO dates sort as text, and numbers beside `A17` or `01220` are codes.
         let is_numbers_and_words = is_numbers && kind.word.as_ref().is_some_and(|it| !it.contains(char::is_numeric));
+        let has_groups = !is_numbers && is_local || matches!(kind.data_type, DataType::Timestamp(..));
         let has_two_marks = kind.reading().is_none();
         (is_local || is_numbers_and_words || self.stays_text || has_two_marks && !has_words).then(|| {
             TextMeaning::Undecided {
@@ -255,9 +256,9 @@ impl TextEvidence {
                 data_type: kind.data_type.clone(),
                 partial_reading: reading,
                 is_storable: is_numbers && (has_words || kind.with_unit.is_some()),
-                group_reading: (is_local || matches!(kind.data_type, DataType::Timestamp(..))).then(|| Reading {
+                group_reading: kind.reading().filter(|_| has_groups).map(|it| Reading {
                     data_type: DataType::Timestamp(TimeUnit::Microsecond, Some(UTC.into())),
-                    spelling: kind.reading().map_or(kind.spellings.first().copied(), |it| it.spelling),
+                    ..it
                 }),
             }
         })

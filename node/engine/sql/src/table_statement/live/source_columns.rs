@@ -85,7 +85,7 @@ impl StatementParser {
         if columns.is_nullable.is_empty() {
             return refuse("a source needs at least one column", USAGE);
         }
-        Ok(LiveBody::Source { columns, watermark, primary_key, metadata })
+        Ok(LiveBody::Source { columns: Box::new(columns), watermark, primary_key, metadata })
     }
 
     pub(in crate::table_statement) fn alter_source(&mut self) -> ParseResult<(TableName, TableAction)> {
