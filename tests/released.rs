@@ -197,6 +197,7 @@ fn a_sink_converts_a_table_with_stored_formats_and_a_view_follows_it() {
     // A view does not round the values of a column that has been widened.
     csv("CREATE MATERIALIZED VIEW s.counts AS SELECT n FROM s.new JOIN s.orders USING (id)");
     csv("INSERT WITH SCHEMA EVOLUTION INTO s.orders BY NAME SELECT 5 AS id, 2.5::DOUBLE AS n");
+    csv("INSERT INTO s.new (id) VALUES (5)");
     assert!(peer.fails(1, &["sql", "FROM s.counts"]).contains("has other columns now"));
 }
 

@@ -12,6 +12,7 @@ use shoal_types::{Error, Result};
 
 use self::wider_type::wider_type;
 use super::create_table::storable_field;
+use super::lossless::is_lossless;
 use super::request::{StatementRequest, find_column};
 use super::retype::with_types;
 use crate::catalog::CatalogTable;
@@ -45,8 +46,11 @@ async fn widen(request: &StatementRequest<'_>, table: &CatalogTable, given: Vec<
     let schema = table.snapshot.metadata.schema()?;
     let widened = |field: &Field| {
         let at = find_column(&schema, field.name())?;
-        let wider = wider_type(schema.field(at).data_type(), field.data_type());
-        (wider != *schema.field(at).data_type()).then(|| (at, schema.field(at).clone().with_data_type(wider)))
+        let (stored, given) = (schema.field(at).data_type(), field.data_type());
+        // A transaction cannot widen, and need not if each value either fits or fails the write.
+        let may_stay = request.catalog.is_in_transaction() && is_lossless(given, stored);
+        let wider = wider_type(stored, given);
+        (wider != *stored && !may_stay).then(|| (at, schema.field(at).clone().with_data_type(wider)))
     };
     let columns: Vec<_> = given.iter().filter_map(widened).collect();
     let Some((_, first)) = columns.first() else { return Ok(()) };
