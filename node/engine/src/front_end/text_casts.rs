@@ -6,7 +6,6 @@
 //! | `'["a", "b"]'::VARCHAR[]` | two items | one item, the whole text |
 //! | `'90'::INTERVAL` | 90 seconds | 90 months |
 //! | `'90'::TIME` | an error | 90 nanoseconds after midnight |
-//! | `left(DATE '2026-01-20', 2)` | an error | `20`, by a cast that nobody wrote |
 
 use std::sync::Arc;
 
@@ -41,30 +40,12 @@ const INTERVAL_TEXT: &str = "__interval_text";
 const TIME_TEXT: &str = "__time_text";
 const TRY_TIME_TEXT: &str = "__try_time_text";
 
-/// The text functions that would take a date or a time for its standard text. All others refuse one by their signature.
-const CAST_TO_TEXT: &[&str] = &[
-    "find_in_set",
-    "left",
-    "lpad",
-    "overlay",
-    "regexp_count",
-    "regexp_instr",
-    "regexp_match",
-    "regexp_replace",
-    "reverse",
-    "right",
-    "rpad",
-    "substr_index",
-    "translate",
-];
-
 /// Rewrites the casts of texts, including those that DataFusion would add for a text beside a time.
 pub(crate) fn read_cast_texts(plan: LogicalPlan, version: PlannerVersion) -> DfResult<LogicalPlan> {
     if version < PlannerVersion::CommonTypes {
         return rewrite_expressions(plan, rewrite);
     }
     rewrite_expressions(cast_time_texts(plan)?, |expr, inputs| {
-        refuse_time_as_text(&expr, inputs)?;
         rewrite(expr, inputs)?.transform_data(|expr| Ok(rewrite_clock_cast(expr, inputs)))
     })
 }
@@ -78,17 +59,6 @@ pub(crate) fn respell_intervals(texts: &StringViewArray) -> StringViewArray {
 /// Whether Arrow would read a text as a count of ticks since midnight.
 pub(crate) fn is_tick_count(text: &str) -> bool {
     text.trim().parse::<i64>().is_ok()
-}
-
-fn refuse_time_as_text(expr: &Expr, inputs: &DFSchema) -> DfResult<()> {
-    let Expr::ScalarFunction(call) = expr else { return Ok(()) };
-    let subject = call.args.first().filter(|_| CAST_TO_TEXT.contains(&call.name()));
-    let Some(given) = subject.and_then(|it| it.get_type(inputs).ok()).filter(DataType::is_temporal) else {
-        return Ok(());
-    };
-    let what = format!("{} takes no {}", call.name(), sql_type_name(&given));
-    let hint = "for its standard text, write CAST(… AS VARCHAR); for a part of it, use strftime or date_part";
-    Err(external(Error::invalid(what, hint).with_code(ErrorCode::TypeMismatch)))
 }
 
 /// Rewrites a cast of a text to an interval or a time of day.
