@@ -16,7 +16,7 @@ from pyiceberg.table.update import AddSnapshotUpdate, SetSnapshotRefUpdate
 from pyiceberg.typedef import Record
 
 
-class HintingCatalog(SqlCatalog):
+class HintingCatalog(SqlCatalog):  # type: ignore[misc]
     """Writes a version hint after each commit, so that its tables can be read by their folders."""
 
     def create_table(self, *args: Any, **kwargs: Any) -> Any:
