@@ -63,6 +63,7 @@ pub use jobs::worker::shipments::ShipmentHost;
 pub use jobs::worker::waiters::WAITERS_PER_SLOT;
 pub use keys::scratch::scratch_folder;
 pub use node::peer::Peer;
+pub use jobs::record::history_removal::RemovedJobs;
 pub use node::peer::jobs::JobListOptions;
 pub use node::peer::keys::AdoptedWork;
 pub use node::peer::temporary::{HeldChunks, TemporaryStore};
