@@ -43,7 +43,9 @@ pub use streams::Tail;
 
 use crate::job_options::{with_options, with_terms};
 use crate::routes::SqlRequest;
-use crate::view::{ExaminationView, JobDetailsView, JobView, LinkView, ListedJobView, LogView, RemovedJobsView, StatusView, UsageView};
+use crate::view::{
+    ExaminationView, JobDetailsView, JobView, LinkView, ListedJobView, LogView, RemovedJobsView, StatusView, UsageView,
+};
 
 pub(crate) type Result<T> = std::result::Result<T, ClientError>;
 

@@ -55,7 +55,8 @@ impl DeltaLog {
         for (_, file) in listing.versioned(|_| true).filter(|(at, _)| *at < version) {
             self.store.remove(file).await?;
         }
-        let is_own = |path: &str| is_in_log(path) || is_change_data(path) || is_staged(path) || is_named_like_data(path, "");
+        let is_own =
+            |path: &str| is_in_log(path) || is_change_data(path) || is_staged(path) || is_named_like_data(path, "");
         self.store.purge(self.folder(), is_own).await
     }
 }
@@ -66,7 +67,8 @@ fn without_removals(checkpoint: Bytes) -> parquet::errors::Result<(Bytes, usize)
     let reader = ParquetRecordBatchReaderBuilder::try_new_with_options(checkpoint, reader_options())?;
     let properties = WriterProperties::builder().set_compression(Compression::ZSTD(Default::default()));
     let options = writer_options().with_properties(properties.build());
-    let (mut writer, mut actions) = (ArrowWriter::try_new_with_options(Vec::new(), reader.schema().clone(), options)?, 0);
+    let (mut writer, mut actions) =
+        (ArrowWriter::try_new_with_options(Vec::new(), reader.schema().clone(), options)?, 0);
     for batch in reader.build()? {
         let mut batch = batch?;
         if let Some(removals) = batch.column_by_name("remove") {

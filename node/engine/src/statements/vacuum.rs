@@ -64,7 +64,8 @@ pub(super) async fn purge(request: &StatementRequest<'_>) -> Result<JobPlan> {
     let files = log.unreferenced_files(&snapshot, 0, wall_clock::expiry_ms()).await?;
     // Some may belong to writes under way. A change of metadata conflicts with all of those, so none commits without
     // its files. It must follow this listing, so it does not share an id with an earlier plan of the statement.
-    let mut fence = Transaction::new(Uuid::new_v4().to_string(), "VACUUM PURGE", Some(&snapshot), Isolation::Rearranges);
+    let mut fence =
+        Transaction::new(Uuid::new_v4().to_string(), "VACUUM PURGE", Some(&snapshot), Isolation::Rearranges);
     fence.metadata = Some(snapshot.metadata.clone());
     let version = request.commit(&log, &fence, &[]).await?;
     let files = log.vacuum(&snapshot, &files).await?;
