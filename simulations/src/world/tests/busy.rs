@@ -61,6 +61,7 @@ fn frozen_members_are_waited_for_only_until_they_are_declared_dead() {
 fn a_request_waits_while_a_new_peer_looks_for_a_mesh() {
     let world = || {
         let world = World::build(1, config(), NetworkConfig::default(), specs(1));
+        world.state().hosts[0].forms = false;
         world.start(HostId(0));
         world
     };

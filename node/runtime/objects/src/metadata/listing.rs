@@ -106,7 +106,8 @@ impl Metadata {
                     Err(Error::StaleLayout { .. }) if self.ports.clock.now() < until => {
                         self.ports.clock.sleep(self.config.timing.tick).await;
                     }
-                    Err(Error::NoQuorum { .. }) if self.retries_as_guest(&mut retries_until).await => {}
+                    Err(Error::NoQuorum { .. } | Error::Busy { .. })
+                        if self.retries_as_guest(&mut retries_until).await => {}
                     page => return page,
                 }
             }
