@@ -27,13 +27,16 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-arrow", &["shoal-unix-only", "shoal-types"]),
     ("shoal-chunker", &["shoal-types", "shoal-ports"]),
     ("shoal-formats", &["shoal-types", "shoal-chunker"]),
-    ("shoal-orc", &[]),
+    ("shoal-orc", &["shoal-types"]),
     ("shoal-sql", &["shoal-types", "shoal-arrow"]),
     ("shoal-functions", &["shoal-types", "shoal-arrow"]),
     ("shoal-optimizer", &["shoal-types", "shoal-arrow", "shoal-functions"]),
-    ("shoal-tables", &["shoal-types", "shoal-ports", "shoal-chunker", "shoal-arrow", "shoal-formats", "shoal-orc"]),
+    (
+        "shoal-tables",
+        &["shoal-types", "shoal-glob", "shoal-ports", "shoal-chunker", "shoal-arrow", "shoal-formats", "shoal-orc"],
+    ),
     ("shoal-delta", &["shoal-types", "shoal-ports", "shoal-arrow", "shoal-formats"]),
-    ("shoal-iceberg", &["shoal-types", "shoal-ports"]),
+    ("shoal-iceberg", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     ("shoal-database", &["shoal-types", "shoal-ports", "shoal-arrow"]),
     ("shoal-exec", &["shoal-types", "shoal-stored", "shoal-ports", "shoal-arrow"]),
     (
@@ -70,6 +73,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-remote", &["shoal-unix-only", "shoal-types", "shoal-ports"]),
     ("shoal-connectors", &["shoal-types", "shoal-ports", "shoal-remote"]),
     ("shoal-table-guard", &["shoal-types", "shoal-ports"]),
+    ("shoal-glob", &["shoal-types"]),
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),
     (
         "shoal-cluster",
@@ -92,6 +96,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-runtime",
         &[
             "shoal-types",
+            "shoal-glob",
             "shoal-stored",
             "shoal-ports",
             "shoal-messages",
@@ -141,6 +146,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-host",
         &[
             "shoal-types",
+            "shoal-glob",
             "shoal-messages",
             "shoal-ports",
             "shoal-net",
@@ -166,6 +172,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-spark-resolver",
         &[
             "shoal-types",
+            "shoal-glob",
             "shoal-spark-plan",
             "shoal-spark-sql",
             "shoal-spark-functions",
@@ -216,6 +223,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-formats",
             "shoal-table-guard",
             "shoal-types",
+            "shoal-glob",
             "shoal-stored",
             "shoal-ports",
             "shoal-net",

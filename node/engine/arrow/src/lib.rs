@@ -16,6 +16,8 @@
 //! | [`kernels`] | has the loops that use vector instructions and prefetches |
 //! | [`object_pieces`] | represents the bytes of objects as rows |
 //! | [`packing`], [`dictionary`] | pack batches into few bytes, and number short texts |
+//! | [`parquet_footer`], [`thrift`] | read the footers and page headers of Parquet files |
+//! | [`type_limits`] | refuses types that nest too deep |
 //! | [`plan_methods`] | writes the methods that most operators have in common |
 //! | [`walk`] | walks over plans and expressions |
 //! | [`wall_clock`] | reads the mesh time |
@@ -37,9 +39,12 @@ pub mod function_names;
 pub mod kernels;
 pub mod object_pieces;
 pub mod packing;
+pub mod parquet_footer;
 pub mod plan_methods;
 pub mod schema_codec;
 pub mod table_kind;
+pub mod thrift;
+pub mod type_limits;
 pub mod type_names;
 pub mod value_size;
 pub mod walk;

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split`, `text_tools` |
-//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `narrow_sum`, `normalize`, `number_*`, `only_value`, `opaque`, `raise`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
+//! | other scalars | `arrow_cast`, `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `narrow_sum`, `normalize`, `number_*`, `only_value`, `opaque`, `raise`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
 //! | the type of values that share a column | `common_type*` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
@@ -14,6 +14,7 @@
 //!
 //! This crate is internal to Shoal: any release may change its items.
 
+mod arrow_cast;
 mod at_time_zone;
 mod avg;
 mod c_math;
