@@ -1,18 +1,30 @@
 //! Deletes all that a table's folder holds of its earlier versions. See "Purging" in `docs/design/upkeep.md`.
 
-use arrow::compute::{filter_record_batch, is_null};
+use std::collections::HashSet;
+use std::io::Cursor;
+use std::sync::Arc;
+
+use arrow::json::ReaderBuilder;
 use bytes::Bytes;
-use delta_kernel::engine::{reader_options, writer_options};
+use delta_kernel::actions::get_commit_schema;
+use delta_kernel::engine::arrow_utils::json_arrow_schema;
+use delta_kernel::engine::{to_json_bytes, writer_options};
+use delta_kernel::{FilteredEngineData, KernelResult};
 use parquet::arrow::ArrowWriter;
-use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
-use serde_json::json;
+use serde_json::{Value, json};
 use shoal_types::{Error, Result};
 
 use crate::contents::{is_change_data, is_in_log, is_named_like_data, is_staged};
-use crate::log::{LOG_FOLDER, LogAnchor};
+use crate::kernel::Kernel;
+use crate::log::LOG_FOLDER;
+use crate::replay::open;
+use crate::transaction::json_lines;
 use crate::{DeltaLog, Snapshot};
+
+/// The kinds of actions that a checkpoint has.
+const CHECKPOINT_ACTIONS: [&str; 6] = ["add", "remove", "metaData", "protocol", "txn", "domainMetadata"];
 
 /// With these features a log holds files that a purge would miss, or must not delete.
 const UNPURGEABLE_FEATURES: [&str; 2] = ["checkpointProtection", "v2Checkpoint"];
@@ -35,22 +47,24 @@ impl DeltaLog {
     /// Makes `version` the first of the log, and has the store forget the files that the table has deleted.
     pub async fn purge_before(&self, version: u64) -> Result<()> {
         let overtaken = || Error::conflict(self.folder(), "the table was dropped or purged during VACUUM");
-        let anchor = LogAnchor::of(&self.find_entry(version).await?.ok_or_else(overtaken)?.file);
-        self.write_checkpoint(version, &anchor).await?;
-        let name = self.name_of(&format!("{LOG_FOLDER}/{version:020}.checkpoint.parquet"));
-        let checkpoint = self.store.read(&self.store.find(&name).await?.ok_or_else(overtaken)?).await?;
-        let rewritten = tokio::task::spawn_blocking(move || without_removals(checkpoint)).await;
-        let (checkpoint, actions) = rewritten.map_err(|_| Error::Cancelled)?.map_err(|error| self.damaged(error))?;
-
         let listing = self.list().await?;
-        // After a drop the listed files may be those of another table.
-        if !self.exists(&anchor).await? {
+        if listing.entries().all(|(at, _)| at != version) {
             return Err(overtaken());
         }
-        self.store.replace(&name, checkpoint).await?;
-        let hint = json!({ "version": version, "size": actions }).to_string();
+        let table = self.replay(&listing, version).await?.ok_or_else(overtaken)?;
+        let checkpoint = self.with_kernel(listing.files.clone(), move |kernel| encode_state(kernel, version)).await?;
+        if checkpoint.files != table.files.len() {
+            return Err(Error::bug(format!("a checkpoint of '{}' would not have its files", self.folder())));
+        }
+        let hint = json!({ "version": version, "size": checkpoint.actions }).to_string();
+        let name = self.name_of(&format!("{LOG_FOLDER}/{version:020}.checkpoint.parquet"));
+        self.store.replace(&name, checkpoint.content).await?;
+        // After a drop, the next table in this folder must not inherit it.
+        if !self.exists(&table.anchor).await? {
+            return self.remove_named(&name).await.and(Err(overtaken()));
+        }
         self.store.replace(&self.name_of(&format!("{LOG_FOLDER}/_last_checkpoint")), hint.into()).await?;
-        self.keep_origin(&self.replay(&listing, version).await?.ok_or_else(overtaken)?).await?;
+        self.keep_origin(&table).await?;
         // One by one and oldest first, as `LogAnchor` requires.
         for (_, file) in listing.versioned(|_| true).filter(|(at, _)| *at < version) {
             self.store.remove(file).await?;
@@ -61,21 +75,40 @@ impl DeltaLog {
     }
 }
 
-/// Returns a checkpoint without its `remove` actions, which name partitions and may have statistics, and the number of
-/// actions that are left.
-fn without_removals(checkpoint: Bytes) -> parquet::errors::Result<(Bytes, usize)> {
-    let reader = ParquetRecordBatchReaderBuilder::try_new_with_options(checkpoint, reader_options())?;
+/// A checkpoint without `remove` actions, which name partitions and may have statistics.
+struct Checkpoint {
+    content: Bytes,
+    actions: usize,
+    files: usize,
+}
+
+/// Encodes the state of a version. The kernel's own writer keeps removals, and refuses tables with constraints.
+fn encode_state(kernel: &Kernel, version: u64) -> KernelResult<Checkpoint> {
+    let (snapshot, schema) = (open(kernel, version)?, get_commit_schema().project(&CHECKPOINT_ACTIONS)?);
+    let (mut seen, mut lines, mut actions, mut files) = (HashSet::new(), Vec::new(), 0, 0);
+    // The newest actions come first, and each overrides all earlier ones on its subject.
+    for batch in snapshot.log_segment().read_actions(kernel, schema.clone())? {
+        let json = to_json_bytes(std::iter::once(Ok(FilteredEngineData::with_all_rows_selected(batch?.actions))))?;
+        for row in serde_json::Deserializer::from_slice(&json).into_iter::<Value>() {
+            let row = row?;
+            let Some(kind) = CHECKPOINT_ACTIONS.into_iter().find(|kind| row[*kind].is_object()) else { continue };
+            let (action, vector) = (&row[kind], &row[kind]["deletionVector"]);
+            let subject = match kind {
+                "add" | "remove" => json!([action["path"], vector["pathOrInlineDv"], vector["offset"]]),
+                _ => json!({ kind: [action["appId"], action["domain"]] }),
+            };
+            if seen.insert(subject.to_string()) && kind != "remove" && action["removed"] != true {
+                (actions, files) = (actions + 1, files + usize::from(kind == "add"));
+                lines.extend_from_slice(&json_lines([row]));
+            }
+        }
+    }
+    let schema = Arc::new(json_arrow_schema(&schema)?);
     let properties = WriterProperties::builder().set_compression(Compression::ZSTD(Default::default()));
     let options = writer_options().with_properties(properties.build());
-    let (mut writer, mut actions) =
-        (ArrowWriter::try_new_with_options(Vec::new(), reader.schema().clone(), options)?, 0);
-    for batch in reader.build()? {
-        let mut batch = batch?;
-        if let Some(removals) = batch.column_by_name("remove") {
-            batch = filter_record_batch(&batch, &is_null(removals)?)?;
-        }
-        actions += batch.num_rows();
-        writer.write(&batch)?;
+    let mut writer = ArrowWriter::try_new_with_options(Vec::new(), schema.clone(), options)?;
+    for batch in ReaderBuilder::new(schema).build(Cursor::new(lines))? {
+        writer.write(&batch?)?;
     }
-    Ok((writer.into_inner()?.into(), actions))
+    Ok(Checkpoint { content: writer.into_inner()?.into(), actions, files })
 }
