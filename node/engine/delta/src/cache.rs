@@ -9,8 +9,11 @@ use shoal_types::{Error, Result};
 use crate::log::LogListing;
 use crate::{DataFile, DeltaLog, Snapshot};
 
-/// The memory that snapshots may take in all.
+/// The memory that snapshots may take in all, unless the cache is given less.
 const CACHE_BYTES: u64 = 256 << 20;
+
+/// The most snapshots of earlier versions and of transactions. Each transaction leaves one, which is not read again.
+const VERSIONS_MAX: u64 = 128;
 
 /// The memory that a file takes in a snapshot beside its texts, with its place in the store.
 const FILE_BYTES: usize = 768;
@@ -25,16 +28,24 @@ const REPLAY_TRIES: u32 = 5;
 pub struct SnapshotCache(pub(crate) Cache<(String, Option<u64>), Arc<Snapshot>, SnapshotBytes>);
 
 #[derive(Clone)]
-pub(crate) struct SnapshotBytes;
+pub(crate) struct SnapshotBytes {
+    version_bytes_min: u64,
+}
 
 impl Default for SnapshotCache {
     fn default() -> Self {
-        // Few expected items mean one shard, so that one large table may take most of the room.
-        Self(Cache::with_weighter(32, CACHE_BYTES, SnapshotBytes))
+        Self::new(CACHE_BYTES)
     }
 }
 
 impl SnapshotCache {
+    /// Returns a cache of at most so many bytes.
+    pub fn new(bytes_max: u64) -> Self {
+        let bytes = bytes_max.min(CACHE_BYTES);
+        // Few expected items mean one shard, so that one large table may take most of the room.
+        Self(Cache::with_weighter(32, bytes, SnapshotBytes { version_bytes_min: bytes / VERSIONS_MAX }))
+    }
+
     /// Whether the folder had a table when it was last looked up.
     pub fn has_latest(&self, folder: &str) -> bool {
         self.0.contains_key(&(folder.to_owned(), None))
@@ -42,10 +53,11 @@ impl SnapshotCache {
 }
 
 impl Weighter<(String, Option<u64>), Arc<Snapshot>> for SnapshotBytes {
-    fn weight(&self, _: &(String, Option<u64>), snapshot: &Arc<Snapshot>) -> u64 {
+    fn weight(&self, (_, version): &(String, Option<u64>), snapshot: &Arc<Snapshot>) -> u64 {
         let texts = |file: &DataFile| 4 * file.path.len() + file.statistics.as_deref().map_or(0, str::len);
         let files: usize = snapshot.files.iter().map(|file| FILE_BYTES + texts(file)).sum();
-        (FILE_BYTES + snapshot.metadata.schema_json.len() + files) as u64
+        let bytes = (FILE_BYTES + snapshot.metadata.schema_json.len() + files) as u64;
+        if version.is_some() { bytes.max(self.version_bytes_min) } else { bytes }
     }
 }
 
