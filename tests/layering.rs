@@ -74,6 +74,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-connectors", &["shoal-types", "shoal-ports", "shoal-remote"]),
     ("shoal-table-guard", &["shoal-types", "shoal-ports"]),
     ("shoal-glob", &["shoal-types"]),
+    ("shoal-budget", &["shoal-types"]),
     ("shoal-mocks", &["shoal-types", "shoal-ports"]),
     (
         "shoal-cluster",
@@ -90,7 +91,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     (
         "shoal-objects",
-        &["shoal-types", "shoal-stored", "shoal-ports", "shoal-placement", "shoal-register", "shoal-cluster"],
+        &[
+            "shoal-types",
+            "shoal-stored",
+            "shoal-ports",
+            "shoal-budget",
+            "shoal-placement",
+            "shoal-register",
+            "shoal-cluster",
+        ],
     ),
     (
         "shoal-runtime",
@@ -105,6 +114,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-stream",
             "shoal-actor",
             "shoal-cluster",
+            "shoal-budget",
             "shoal-objects",
             "shoal-table-guard",
         ],
@@ -195,13 +205,14 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-arrow",
             "shoal-engine",
             "shoal-runtime",
+            "shoal-budget",
             "shoal-listener",
         ],
     ),
-    ("shoal-listener", &["shoal-unix-only", "shoal-types"]),
-    ("shoal-s3", &["shoal-types", "shoal-runtime"]),
+    ("shoal-listener", &["shoal-unix-only", "shoal-types", "shoal-budget"]),
+    ("shoal-s3", &["shoal-types", "shoal-listener", "shoal-runtime"]),
     ("shoal-webhdfs", &["shoal-types", "shoal-listener", "shoal-runtime", "shoal-table-guard"]),
-    ("shoal-postgres", &["shoal-types", "shoal-arrow", "shoal-sql", "shoal-runtime", "shoal-listener"]),
+    ("shoal-postgres", &["shoal-types", "shoal-budget", "shoal-arrow", "shoal-sql", "shoal-runtime", "shoal-listener"]),
     (
         "shoal-gateway",
         &[
@@ -209,6 +220,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-stored",
             "shoal-messages",
             "shoal-actor",
+            "shoal-budget",
             "shoal-listener",
             "shoal-runtime",
             "shoal-table-guard",

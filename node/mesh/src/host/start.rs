@@ -201,6 +201,7 @@ async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts
         Ok(peer) => {
             peer.use_process_meter(move || process_usage(memory_bytes));
             peer.limit_upload_memory(shares.uploads);
+            peer.client_budget().limit(usize::try_from(shares.clients).unwrap_or(usize::MAX));
             Ok(StartedPeer { peer, first_addresses, transport, spawner, store })
         }
         Err(error) => {
