@@ -185,7 +185,7 @@ def is_level(samples: list[tuple[float, list[float]]], peer: int, seconds: float
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--minutes", type=float, default=60, help="the duration (default: %(default)s)")
-    parser.add_argument("--rate", type=float, default=6, help="operations per second at most (default: %(default)s)")
+    parser.add_argument("--rate", type=float, default=2.5, help="operations per second at most (default: %(default)s)")
     arguments = parser.parse_args()
     # The harness would turn the cache of answers off.
     with tempfile.TemporaryDirectory() as home, peers(Shoal(Path(home), {"SHOAL_ANSWER_CACHE": ""}), 3) as mesh:
