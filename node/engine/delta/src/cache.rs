@@ -9,7 +9,7 @@ use shoal_types::{Error, Result};
 use crate::log::LogListing;
 use crate::{DataFile, DeltaLog, Snapshot};
 
-/// The memory that snapshots may take in all, unless the cache is given less.
+/// The memory that snapshots may take in all.
 const CACHE_BYTES: u64 = 256 << 20;
 
 /// The most snapshots of earlier versions and of transactions. Each transaction leaves one, which is not read again.
@@ -28,24 +28,16 @@ const REPLAY_TRIES: u32 = 5;
 pub struct SnapshotCache(pub(crate) Cache<(String, Option<u64>), Arc<Snapshot>, SnapshotBytes>);
 
 #[derive(Clone)]
-pub(crate) struct SnapshotBytes {
-    version_bytes_min: u64,
-}
+pub(crate) struct SnapshotBytes;
 
 impl Default for SnapshotCache {
     fn default() -> Self {
-        Self::new(CACHE_BYTES)
+        // Few expected items mean one shard, so that one large table may take most of the room.
+        Self(Cache::with_weighter(32, CACHE_BYTES, SnapshotBytes))
     }
 }
 
 impl SnapshotCache {
-    /// Returns a cache of at most so many bytes.
-    pub fn new(bytes_max: u64) -> Self {
-        let bytes = bytes_max.min(CACHE_BYTES);
-        // Few expected items mean one shard, so that one large table may take most of the room.
-        Self(Cache::with_weighter(32, bytes, SnapshotBytes { version_bytes_min: bytes / VERSIONS_MAX }))
-    }
-
     /// Whether the folder had a table when it was last looked up.
     pub fn has_latest(&self, folder: &str) -> bool {
         self.0.contains_key(&(folder.to_owned(), None))
@@ -57,7 +49,7 @@ impl Weighter<(String, Option<u64>), Arc<Snapshot>> for SnapshotBytes {
         let texts = |file: &DataFile| 4 * file.path.len() + file.statistics.as_deref().map_or(0, str::len);
         let files: usize = snapshot.files.iter().map(|file| FILE_BYTES + texts(file)).sum();
         let bytes = (FILE_BYTES + snapshot.metadata.schema_json.len() + files) as u64;
-        if version.is_some() { bytes.max(self.version_bytes_min) } else { bytes }
+        if version.is_some() { bytes.max(CACHE_BYTES / VERSIONS_MAX) } else { bytes }
     }
 }
 

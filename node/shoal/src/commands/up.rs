@@ -79,6 +79,8 @@ impl UpArgs {
         }
         crate::allocator::set_purge_delay(memory);
         crate::allocator::limit_pages_per_thread();
+        #[cfg(target_os = "linux")]
+        crate::allocator::limit_huge_pages(memory);
         if self.detached {
             leave_session()?;
         }
