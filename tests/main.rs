@@ -33,7 +33,6 @@ mod disks;
 mod docs;
 mod durability;
 mod embedded;
-mod erasure;
 mod faces;
 mod fallback;
 mod features;

@@ -20,9 +20,7 @@ mod frames;
 mod job;
 mod log;
 mod memory;
-mod mutate;
 mod register;
-mod runner;
 mod script;
 mod swim;
 #[cfg(test)]
@@ -30,8 +28,6 @@ mod tests;
 mod text;
 
 use shoal_net::fuzzing as net;
-
-pub use self::runner::InputKind;
 
 /// Something that decodes.
 pub struct Target {

@@ -1,7 +1,6 @@
 mod absence;
 mod answers;
 mod asking;
-mod busy;
 mod clocks;
 mod collecting;
 mod collecting_in_churn;

@@ -70,7 +70,6 @@ mod partition;
 mod pending;
 mod progress;
 mod protocol;
-mod purge;
 mod rebase;
 mod relative_path;
 mod rename;

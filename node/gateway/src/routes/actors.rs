@@ -19,7 +19,6 @@ use shoal_types::{Error, ProgramNeeds, Result};
 use crate::caller::AsCaller;
 use crate::query::{NoParameters, QueryString, RouteParameters};
 use crate::reply::ErrorReply;
-use crate::routes::objects::StreamedBody;
 use crate::view::ErrorView;
 
 /// The first frame: the name of the peer that runs the process.
@@ -56,7 +55,7 @@ impl RouteParameters for ActorParameters {
 pub(crate) async fn run(
     QueryString(asked): QueryString<ActorParameters>,
     AsCaller(peer): AsCaller,
-    StreamedBody(body): StreamedBody,
+    body: Body,
 ) -> Result<Response, ErrorReply> {
     let mut needs = ProgramNeeds::default();
     needs.packages = asked.packages;

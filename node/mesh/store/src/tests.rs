@@ -3,8 +3,6 @@
 
 mod claims;
 mod copies;
-mod damage;
-mod erasure;
 mod faults;
 mod faulty;
 mod full;

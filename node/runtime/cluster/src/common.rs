@@ -20,7 +20,6 @@ pub mod merkle;
 pub mod mesh_time;
 pub mod meters;
 pub mod node;
-pub mod patience;
 pub mod rpc;
 pub mod shutdown;
 pub mod sites;

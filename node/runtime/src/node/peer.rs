@@ -5,7 +5,6 @@ mod admin;
 mod background;
 mod backups;
 mod buckets;
-mod budget;
 mod calls;
 mod faces;
 mod folders;

@@ -1,8 +1,9 @@
 //! Parses JSON value by value.
 
-use shoal_types::limits::JSON_DEPTH_MAX;
-
 use super::{JsonReadError, usual};
+
+/// Values may be nested up to this depth.
+const DEPTH_MAX: usize = 200;
 
 /// A pull parser for JSON.
 ///
@@ -250,7 +251,7 @@ impl<'t> JsonParser<'t> {
     }
 
     fn skip_at(&mut self, peek: JsonType, depth: usize) -> Result<()> {
-        if depth > JSON_DEPTH_MAX {
+        if depth > DEPTH_MAX {
             return self.expected("fewer values within each other");
         }
         match peek {

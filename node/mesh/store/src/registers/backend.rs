@@ -1,18 +1,17 @@
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::{fmt, io};
 
 use redb::StorageBackend;
 use shoal_ports::DiskFile;
 
-use super::checksums::{Checksums, PAGE_BYTES};
-
-/// A [`DiskFile`] as redb wants to see it. Each page that is read is verified.
+/// A [`DiskFile`] as redb wants to see it.
 pub(super) struct Backend {
     pub(super) file: Box<dyn DiskFile>,
     /// Set once a sync failed: what is durable is unknown from then on.
     pub(super) sync_failed: Arc<AtomicBool>,
-    pub(super) checksums: Arc<Checksums>,
+    /// Follows the length of the file.
+    pub(super) file_bytes: Arc<AtomicU64>,
 }
 
 impl fmt::Debug for Backend {
@@ -27,12 +26,11 @@ impl StorageBackend for Backend {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read_at(offset, out)?;
-        self.checksums.verify(offset, out)
+        self.file.read_at(offset, out)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.set_len(len).inspect(|()| self.checksums.resize(len))
+        self.file.set_len(len).inspect(|()| self.file_bytes.store(len, Ordering::Relaxed))
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -40,13 +38,6 @@ impl StorageBackend for Backend {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.file.write_at(offset, data)?;
-        if data.len() < PAGE_BYTES {
-            // The header is only a part of the first page.
-            self.checksums.record(0, &self.file.read_to_vec(0, PAGE_BYTES)?);
-        } else {
-            self.checksums.record(offset, data);
-        }
-        Ok(())
+        self.file.write_at(offset, data)
     }
 }

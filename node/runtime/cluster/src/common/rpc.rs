@@ -1,7 +1,6 @@
 //! Frames of calls and flows between peers.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
@@ -30,9 +29,8 @@ impl Node {
         span: RegisterSpan,
         after: Option<RegisterPlace>,
         limit: u32,
-        within: Duration,
     ) -> Result<Response> {
-        self.call_frame_within(to, Call::ScanWithoutContents { layout, span, after, limit }.encode()?, within).await
+        self.call_frame(to, Call::ScanWithoutContents { layout, span, after, limit }.encode()?).await
     }
 
     /// Reads a flow to its end, for a bounded time. Dropped before that, it would

@@ -36,7 +36,6 @@ impl Metadata {
         begin: ProposalStart,
         mut change: impl FnMut(Option<&Bytes>) -> Decision + Send,
     ) -> Result<Outcome> {
-        self.await_first_layout().await;
         let mut refusal = None;
         let bounded = |found: Option<&Bytes>| {
             let decision = change(found);

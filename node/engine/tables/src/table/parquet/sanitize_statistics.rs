@@ -27,13 +27,13 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use object_store::{ObjectMeta, ObjectStore};
+use object_store::ObjectMeta;
 use parquet::arrow::arrow_reader::ArrowReaderOptions;
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::basic::{LogicalType, SortOrder, Type};
 use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::file::metadata::page_index::PageIndexProvider;
-use parquet::file::metadata::{ColumnChunkMetaData, PageIndexPolicy, ParquetMetaData};
+use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
 use parquet::file::page_index::column_index::ColumnIndexMetaData;
 use parquet::file::page_index::offset_index::OffsetIndexMetaData;
 use parquet::file::statistics::Statistics;
@@ -50,7 +50,6 @@ use super::row_count::with_counted_rows;
 #[derive(Debug)]
 pub(crate) struct SanitizingReaderFactory {
     readers: CachedParquetFileReaderFactory,
-    store: Arc<dyn ObjectStore>,
     footers: Arc<FileMetadataCache>,
     memory: Arc<dyn MemoryPool>,
 }
@@ -59,9 +58,8 @@ impl SanitizingReaderFactory {
     /// Makes a factory for the plan's snapshots that shares the footer cache.
     pub(crate) fn new(env: &RuntimeEnv, url: &ObjectStoreUrl) -> DfResult<Self> {
         let footers = env.cache_manager.get_file_metadata_cache();
-        let store = env.object_store(url)?;
-        let readers = CachedParquetFileReaderFactory::new(Arc::clone(&store), Arc::clone(&footers));
-        Ok(Self { readers, store, footers, memory: Arc::clone(&env.memory_pool) })
+        let readers = CachedParquetFileReaderFactory::new(env.object_store(url)?, Arc::clone(&footers));
+        Ok(Self { readers, footers, memory: Arc::clone(&env.memory_pool) })
     }
 }
 
@@ -76,8 +74,6 @@ impl ParquetFileReaderFactory for SanitizingReaderFactory {
         Ok(Box::new(SanitizingReader {
             file: file.object_meta.clone(),
             reader: self.readers.create_reader(partition, file, footer_bytes_guess, metrics)?,
-            store: Arc::clone(&self.store),
-            footer_bytes_guess,
             footers: Arc::clone(&self.footers),
             memory: MemoryConsumer::new(READER).register(&self.memory),
         }))
@@ -87,8 +83,6 @@ impl ParquetFileReaderFactory for SanitizingReaderFactory {
 struct SanitizingReader {
     file: ObjectMeta,
     reader: Box<dyn AsyncFileReader + Send>,
-    store: Arc<dyn ObjectStore>,
-    footer_bytes_guess: Option<usize>,
     footers: Arc<FileMetadataCache>,
     memory: MemoryReservation,
 }
@@ -133,9 +127,18 @@ impl AsyncFileReader for SanitizingReader {
         &'a mut self,
         options: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, ParquetResult<Arc<ParquetMetaData>>> {
-        let page_index = options.map_or(PageIndexPolicy::Optional, ArrowReaderOptions::column_index_policy);
-        footer_cache::load(self.footers.as_ref(), self.store.as_ref(), &self.file, self.footer_bytes_guess, page_index)
-            .boxed()
+        async move {
+            if let Some(footer) = footer_cache::get(self.footers.as_ref(), &self.file) {
+                return Ok(footer);
+            }
+            let footer = sanitize_metadata(self.reader.get_metadata(options).await?)?;
+            // Options may leave the page index out.
+            if options.is_none() {
+                footer_cache::put(self.footers.as_ref(), &self.file, &footer);
+            }
+            Ok(footer)
+        }
+        .boxed()
     }
 }
 
