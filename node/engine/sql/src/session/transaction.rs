@@ -75,8 +75,9 @@ struct SavedState {
     lasting_settings: Option<SessionSettings>,
     temporary: BTreeMap<String, String>,
     changes: PendingChanges,
-    /// The versions to which those changes apply.
-    #[serde(default)]
+    /// The versions to which those changes apply. They are left out if empty, because job records identify a script's
+    /// statement by a digest of its encoded session, and those of 0.6.0 lack this field.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pins: BTreeMap<String, PinnedVersion>,
 }
 
