@@ -34,6 +34,8 @@ conda_forge() {
 
 # venv NAME PACKAGE...: installs packages in the Python environment $cache/NAME. Options go to pip.
 venv() {
+  # The cache may hold an environment of another Python.
+  [ "$("$cache/$1/bin/python" --version 2>&1)" = "$(python3 --version)" ] || rm -rf "${cache:?}/$1"
   forget_if_deleted "$1"
   once python3 -m venv "$cache/$1" &&
     once "$cache/$1/bin/pip" install --quiet --disable-pip-version-check "${@:2}"
@@ -41,7 +43,7 @@ venv() {
 
 # Puts a JDK on the PATH, if there is none.
 need_java() {
-  command -v javac >/dev/null || { conda_forge jdk openjdk=17 && PATH=$PATH:$cache/jdk/bin; }
+  command -v javac >/dev/null || { conda_forge jdk openjdk=25 && PATH=$PATH:$cache/jdk/bin; }
 }
 
 # Puts PostgreSQL's server on the PATH.

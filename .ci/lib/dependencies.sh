@@ -8,7 +8,7 @@
 restore_dependencies() {
   local kept
   kept=$(kept_dependencies)
-  [ ! -d "$target/debug/deps" ] && [ -d "$kept" ] || return 0
+  [ ! -d "$target/debug/build" ] && [ -d "$kept" ] || return 0
   rm -rf "$target/partial" "$target/debug"
   # Another checkout may replace them meanwhile. Cargo then compiles them.
   if copy_dependencies "$kept" "$target/partial" && [ -d "$kept" ]; then mv "$target/partial/debug" "$target/debug"; fi
@@ -43,15 +43,12 @@ copy_dependencies() {
 
 # Lists what a target folder holds of other crates than ours.
 dependencies_in() {
-  (cd "$1/debug" && find .fingerprint build deps -mindepth 1 -maxdepth 1) |
-    grep -vE "/(lib)?($(our_names))-[0-9a-f]{16}" | sort
+  (cd "$1/debug" && find build -mindepth 2 -maxdepth 2) | grep -vE "^build/($(our_names))/" | sort
 }
 
-# The names of our packages and of what they build, as a regular expression.
+# The names of our packages, as a regular expression.
 our_names() {
   (cd "$root" && cargo metadata --no-deps --format-version 1) | python3 -c '
 import json, sys
-packages = json.load(sys.stdin)["packages"]
-names = {part["name"] for package in packages for part in [package, *package["targets"]]}
-print("|".join(sorted(names | {name.replace("-", "_") for name in names})))'
+print("|".join(package["name"] for package in json.load(sys.stdin)["packages"]))'
 }

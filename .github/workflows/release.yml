@@ -24,6 +24,9 @@ jobs:
         with:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - name: Install the Rust version that Cargo.toml names
         run: |
           rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)

@@ -29,9 +29,10 @@ jobs:
           persist-credentials: false
       - name: Prepare the container
         run: |
-          apt-get update -qq
-          apt-get install -qqy --no-install-recommends python3-dev python3-pip python3-venv
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

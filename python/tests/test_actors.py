@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
+import itertools
 import os
 import random
 import struct
@@ -162,7 +163,7 @@ def test_frames_come_back_whole_however_they_are_cut() -> None:
 
     def cut(data: bytes) -> list[bytes]:
         ends = sorted({0, len(data), *rng.choices(range(len(data)), k=rng.randrange(40))})
-        return [data[start:end] for start, end in zip(ends, ends[1:])]
+        return [data[start:end] for start, end in itertools.pairwise(ends)]
 
     for _ in range(300):
         sent = [(rng.randrange(256), bytes(rng.choices(b"0a;-\r\n", k=rng.randrange(30)))) for _ in range(5)]

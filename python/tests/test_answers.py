@@ -36,7 +36,7 @@ def test_types_arrive_as_they_are(folder: Path) -> None:
     assert full["big"] == 9007199254740993
     assert full["price"] == decimal.Decimal("12345678901234567890.12")
     assert full["day"] == datetime.date(2026, 2, 28)
-    assert full["moment"] == datetime.datetime(2026, 2, 28, 12, tzinfo=datetime.timezone.utc)
+    assert full["moment"] == datetime.datetime(2026, 2, 28, 12, tzinfo=datetime.UTC)
     assert full["list"] == [1, 2, None]
     assert full["struct"] == {"a": 1, "b": "x"}
     assert rows[0]["nothing"] == 7

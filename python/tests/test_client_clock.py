@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -27,7 +27,7 @@ def skewed(folder: Path, days: int) -> dict[str, str]:
 
 @pytest.mark.parametrize("days", [SKEW_DAYS, -SKEW_DAYS])
 def test_commands_go_by_the_mesh_time(tmp_path: Path, days: int) -> None:
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     with start_peer(tmp_path / "peer", "--new", "--https", "127.0.0.1:0") as peer:
         wrong = {**skewed(tmp_path, days), "SHOAL_PEER": peer.gateway}
         peer.run("put", "-", "logs/fresh", stdin="a line")
@@ -39,7 +39,7 @@ def test_commands_go_by_the_mesh_time(tmp_path: Path, days: int) -> None:
         assert last_day in run("key", "ls", **wrong)
 
         snapshot = json.loads(run("backup", str(tmp_path / "backup"), "--json", **wrong))["snapshot"]
-        assert snapshot[:10] in {f"{moment:%Y-%m-%d}" for moment in (now, datetime.now(timezone.utc))}
+        assert snapshot[:10] in {f"{moment:%Y-%m-%d}" for moment in (now, datetime.now(UTC))}
 
 
 def test_an_authority_made_under_a_wrong_clock_is_trusted(tmp_path: Path) -> None:

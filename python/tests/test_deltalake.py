@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import time
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
@@ -18,7 +18,6 @@ import shoal
 
 pytestmark = pytest.mark.usefixtures("folder")
 
-UTC = timezone.utc
 
 #: Two values and NULL of each type, the lesser first.
 SCALARS = {

@@ -82,7 +82,7 @@ def test_a_missing_table_is_told_as_the_query_names_it(folder: Path) -> None:
 
 
 def test_values_of_a_frame_stay_what_they_are(folder: Path) -> None:
-    utc = datetime.timezone.utc
+    utc = datetime.UTC
     exact = pa.table(
         {
             "price": pa.array([decimal.Decimal("0.10"), None], pa.decimal128(20, 2)),

@@ -10,7 +10,7 @@ import subprocess
 import threading
 import uuid
 from collections.abc import Iterator
-from datetime import date, datetime, time, timezone
+from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -27,8 +27,6 @@ import shoal
 from shoal._process import command
 
 from .iceberg_tables import catalog_in, commit_file, data_files, delete_positions
-
-UTC = timezone.utc
 
 #: Two values and NULL of each type, the lesser first.
 SCALARS = {

@@ -6,13 +6,13 @@ import os
 import site
 import subprocess
 import sys
+import tomllib
 import venv
 from importlib.metadata import distributions
 from pathlib import Path
 from typing import Any
 
 import pytest
-import tomllib
 
 from shoal._process import command
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import os
 import random
 import subprocess
@@ -168,5 +169,5 @@ def test_batches_are_cut_by_row_number_however_rows_arrive() -> None:
     draw, whole = random.Random(1), ROWS.to_batches()[0]
     for _ in range(200):
         ends, size = [0, *sorted(draw.choices(range(25), k=5)), 24], draw.randint(1, 30)
-        batches = cut((whole[start:end] for start, end in zip(ends, ends[1:])), size)
+        batches = cut((whole[start:end] for start, end in itertools.pairwise(ends)), size)
         assert list(batches) == [whole[start : start + size] for start in range(0, 24, size)]

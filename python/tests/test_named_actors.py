@@ -225,7 +225,7 @@ def test_own_modules_go_along_as_for_functions_and_alike_in_each_run(peers, name
 
 
 def test_classes_of_one_name_stay_apart(workers, name):
-    @dataclass(frozen=True, **({"slots": True} if sys.version_info >= (3, 10) else {}))
+    @dataclass(frozen=True, slots=True)
     class Line:
         count: int = 1
 

@@ -13,7 +13,7 @@ import pytest
 
 import shoal
 
-UTC = datetime.timezone.utc
+UTC = datetime.UTC
 
 
 def test_values_come_back_as_they_went_in(folder: Path) -> None:

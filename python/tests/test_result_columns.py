@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import datetime as dt
-from typing import Any, Callable
+from collections.abc import Callable
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -41,8 +42,8 @@ def test_times_stay_whole(form: str) -> None:
 @pytest.mark.parametrize("form", FORMS)
 def test_times_that_no_type_fits_are_refused(form: str) -> None:
     for values, said in [
-        ([EVENING, EVENING.replace(tzinfo=dt.timezone.utc)], "with a time zone and times without"),
-        ([dt.time(1, tzinfo=dt.timezone.utc)], "cannot keep its time zone"),
+        ([EVENING, EVENING.replace(tzinfo=dt.UTC)], "with a time zone and times without"),
+        ([dt.time(1, tzinfo=dt.UTC)], "cannot keep its time zone"),
         ([EVENING, 5], "both times and numbers"),
     ]:
         with pytest.raises(TypeError, match=said):

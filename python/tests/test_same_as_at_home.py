@@ -12,8 +12,8 @@ import datetime as dt
 import functools
 import importlib
 import random
-from collections.abc import Iterator
-from typing import Any, Callable
+from collections.abc import Callable, Iterator
+from typing import Any
 
 import numpy as np
 import pandas as pd

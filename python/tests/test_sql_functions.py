@@ -128,7 +128,7 @@ def test_values_keep_their_types(here: shoal.Folder) -> None:
     cases = [
         ("TEXT[]", "['é', NULL]", ["é", None]),
         ("DECIMAL(5, 2)", "'1.25'", decimal.Decimal("1.25")),
-        ("TIMESTAMPTZ", "'2026-01-02'", datetime.datetime(2026, 1, 2, tzinfo=datetime.timezone.utc)),
+        ("TIMESTAMPTZ", "'2026-01-02'", datetime.datetime(2026, 1, 2, tzinfo=datetime.UTC)),
         ("STRUCT<a INT, b TEXT>", "{'a': 1, 'b': NULL}", {"a": 1, "b": None}),
         ("MAP(TEXT, INT)", "MAP {'a': 1}", [("a", 1)]),
         ("FLOAT[2]", "[1, 2]", [1.0, 2.0]),

@@ -23,7 +23,7 @@ debian_packages() {
 
 need_cross_rust() {
   # Without its dependencies, Rust uses this machine's linker for build scripts.
-  conda_forge platforms/rust --no-deps rust=1.95 rust-src=1.95 rust-std-x86_64-unknown-linux-gnu=1.95
+  conda_forge platforms/rust --no-deps rust=1.100 rust-src=1.100 rust-std-x86_64-unknown-linux-gnu=1.100
 }
 
 # cross_cargo PLATFORM COMMAND ARGUMENT...: runs cargo in the current folder.

@@ -71,9 +71,10 @@ pub(crate) fn parameters(wire: &mut Wire, request: &StartupRequest) -> Result<St
         return Err(PgError::unsupported(format!("protocol {major}.{minor}"), "use a client of protocol 3"));
     }
     let words: Vec<&str> = utf8(&request.body)?.split('\0').collect();
-    let pairs = words.chunks_exact(2).take_while(|pair| !pair[0].is_empty());
-    let (extensions, parameters): (StartupParameters, _) =
-        pairs.map(|pair| (pair[0].to_owned(), pair[1].to_owned())).partition(|(name, _)| name.starts_with("_pq_."));
+    let pairs = words.as_chunks().0.iter().take_while(|[name, _]| !name.is_empty());
+    let (extensions, parameters): (StartupParameters, _) = pairs
+        .map(|&[name, value]| (name.to_owned(), value.to_owned()))
+        .partition(|(name, _)| name.starts_with("_pq_."));
     if minor > 0 || !extensions.is_empty() {
         wire.replies.negotiate_version(extensions.keys());
     }

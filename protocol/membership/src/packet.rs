@@ -46,6 +46,6 @@ impl<'a> Packet<'a> {
             Self::Relay { .. } => size_of::<Call>() + size_of::<PeerId>(),
         };
         // Writing to memory does not fail.
-        postcard::to_extend(self, Vec::with_capacity(bytes + 16)).unwrap_or_default().into()
+        postcard::serialize_with_flavor(self, Vec::with_capacity(bytes + 16)).unwrap_or_default().into()
     }
 }

@@ -42,7 +42,7 @@ impl Envelope {
     /// # Errors
     /// [`Error::BadFrame`] if the two are too long together.
     pub fn wrap(&self, content: &[u8]) -> Result<Bytes> {
-        let mut frame = postcard::to_extend(self, vec![MARKER])
+        let mut frame = postcard::serialize_with_flavor(self, vec![MARKER])
             .map_err(|error| Error::bug(format!("cannot encode an envelope: {error}")))?;
         frame.extend_from_slice(content);
         match frame.len() <= FRAME_BYTES_MAX {

@@ -76,5 +76,5 @@ fn whole<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<T> {
 /// Decodes a value, and returns the bytes that follow it.
 fn prefix<T: DeserializeOwned>(kind: Kind, bytes: &[u8]) -> Result<(T, &[u8])> {
     let [1, body @ ..] = bytes else { return Err(damaged(kind, "it has no version")) };
-    postcard::take_from_bytes(body).map_err(|error| damaged(kind, error))
+    postcard::take_from_bytes(body).map_err(|error| damaged(kind, shoal_types::wire::cause(&error)))
 }

@@ -50,7 +50,7 @@ impl MadeRequest {
 
     /// The requests in a block of the archive.
     pub fn decode(block: &[u8]) -> impl Iterator<Item = Self> {
-        block.chunks_exact(Self::BYTES).map(|mut bytes| Self {
+        block.as_chunks::<{ Self::BYTES }>().0.iter().map(|bytes| &bytes[..]).map(|mut bytes| Self {
             id: RequestId::from_bytes(bytes.get_u128_le().to_le_bytes()),
             append: bytes.get_u64_le(),
             digest: RequestDigest(bytes.get_u64_le()),

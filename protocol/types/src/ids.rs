@@ -110,43 +110,88 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
 
 id!(
     /// A peer: its ed25519 public key.
-    PeerId, 32, "peer id", "base32", to_base32, from_base32
+    PeerId,
+    32,
+    "peer id",
+    "base32",
+    to_base32,
+    from_base32
 );
 id!(
     /// A mesh: drawn at random by the peer that formed it.
-    MeshId, 16, "mesh id", "base32", to_base32, from_base32
+    MeshId,
+    16,
+    "mesh id",
+    "base32",
+    to_base32,
+    from_base32
 );
 id!(
     /// A chunk: the BLAKE3 hash of its bytes.
-    ChunkId, 32, "chunk id", "hex", to_hex, from_hex
+    ChunkId,
+    32,
+    "chunk id",
+    "hex",
+    to_hex,
+    from_hex
 );
 id!(
     /// A stage's plan fragment: the BLAKE3 hash of its bytes.
-    FragmentId, 32, "fragment id", "hex", to_hex, from_hex
+    FragmentId,
+    32,
+    "fragment id",
+    "hex",
+    to_hex,
+    from_hex
 );
 id!(
     /// A kept answer, or a kept result of a program: the hash of all that it depends on.
-    ResultKey, 32, "result key", "hex", to_hex, from_hex
+    ResultKey,
+    32,
+    "result key",
+    "hex",
+    to_hex,
+    from_hex
 );
 id!(
     /// A job, drawn by the peer that took it. The first seven bytes follow from the id of its
     /// request, if it has one, and name its record.
-    JobId, 10, "job id", "base32", to_base32, from_base32
+    JobId,
+    10,
+    "job id",
+    "base32",
+    to_base32,
+    from_base32
 );
 
 id!(
     /// A write to an object, drawn at random by the client. A repeated request with the same id
     /// is made once.
-    RequestId, 16, "request id", "hex", to_hex, from_hex
+    RequestId,
+    16,
+    "request id",
+    "hex",
+    to_hex,
+    from_hex
 );
 id!(
     /// A key of a client, drawn at random when it is made. It is no secret.
-    KeyId, 10, "key id", "base32", to_base32, from_base32
+    KeyId,
+    10,
+    "key id",
+    "base32",
+    to_base32,
+    from_base32
 );
 
 id!(
     /// An upload in parts. It begins with the time, so later uploads have greater ids.
-    UploadId, 16, "upload id", "hex", to_hex, from_hex
+    UploadId,
+    16,
+    "upload id",
+    "hex",
+    to_hex,
+    from_hex
 );
 
 impl RequestId {

@@ -27,7 +27,7 @@ pub const GOSSIP_BYTES_MAX: usize = 64 << 10;
 
 /// `value` as a frame.
 pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, Error> {
-    postcard::to_extend(value, vec![VERSION])
+    postcard::serialize_with_flavor(value, vec![VERSION])
         .map(Bytes::from)
         .map_err(|error| Error::bug(format!("cannot encode a {}: {error}", std::any::type_name::<T>())))
 }
@@ -49,7 +49,31 @@ pub fn decode_prefix<T: DeserializeOwned>(frame: &[u8]) -> Result<(T, &[u8]), Er
     if *version != VERSION {
         return Err(bad(format!("frame version {version}, this build reads {VERSION}")));
     }
-    postcard::take_from_bytes(body).map_err(|error| bad(format!("not a {}: {error}", std::any::type_name::<T>())))
+    postcard::take_from_bytes(body)
+        .map_err(|error| bad(format!("not a {}: {}", std::any::type_name::<T>(), cause(&error))))
+}
+
+/// The error of decoding postcard from a slice.
+pub type PostcardError = postcard::DeserializerError<postcard::UnexpectedEnd, std::convert::Infallible>;
+
+/// Whether the type needs field names or type tags, which postcard does not have.
+pub fn needs_self_description(error: &PostcardError) -> bool {
+    matches!(
+        error,
+        PostcardError::UnsupportedDeserAny
+            | PostcardError::UnsupportedDeserIdent
+            | PostcardError::UnsupportedDeserIgnoredAny
+    )
+}
+
+/// Describes a decoding error for a message. Postcard itself displays only the names of its variants.
+pub fn cause(error: &PostcardError) -> &'static str {
+    match error {
+        PostcardError::Decode(postcard::DecodeError::Pop(_)) => "the data ends too early",
+        PostcardError::TrailingBytes => "bytes are left over",
+        _ if needs_self_description(error) => "it needs a format that describes itself",
+        _ => "a field has an invalid value",
+    }
 }
 
 #[cfg(test)]

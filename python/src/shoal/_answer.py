@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Generator, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Callable
+from collections.abc import Callable, Generator, Iterator, Sequence
+from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 
@@ -103,7 +103,7 @@ class Answer:
         """All rows as tuples."""
         return list(_rows_of(self.arrow().to_batches()))
 
-    def batches(self) -> Generator[pa.RecordBatch, None, None]:
+    def batches(self) -> Generator[pa.RecordBatch]:
         """The rows as they come, in batches of pyarrow. None is kept, so an answer may be larger than memory;
         asked for again, the query runs again."""
         if self._table is not None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import functools
-from typing import Any, Callable
+from collections.abc import Callable
+from typing import Any
 
 #: So many callers are kept, which spares packing them again.
 CALLERS_MAX = 256

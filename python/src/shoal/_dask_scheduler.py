@@ -8,7 +8,7 @@ import sys
 from collections.abc import Hashable, Mapping
 from concurrent.futures import Future
 from contextlib import ExitStack, suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from ._caller import caller_named
 from ._dask import shuffle_by_tasks
@@ -31,8 +31,6 @@ except ImportError as error:
     ) from error
 
 if TYPE_CHECKING:
-    from typing_extensions import Self
-
     from ._call_options import Submitter
 
 #: So many tasks for each slot are submitted at a time. More gather better, and hold more values in memory.

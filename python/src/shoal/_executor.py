@@ -6,8 +6,9 @@ import concurrent.futures
 import sys
 import threading
 import warnings
+from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any, Callable, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._caller import caller_named
 from ._dask import shuffle_by_tasks

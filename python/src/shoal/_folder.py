@@ -6,11 +6,11 @@ import os
 import shutil
 import sys
 import uuid
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 
 import pyarrow as pa
 
@@ -149,7 +149,7 @@ class Folder(Session):
 
 def _file(name: str) -> Object:
     stat = os.stat(name)
-    return Object(name, stat.st_size, datetime.fromtimestamp(stat.st_mtime, timezone.utc))
+    return Object(name, stat.st_size, datetime.fromtimestamp(stat.st_mtime, UTC))
 
 
 def _refuse_tables(name: str, guard: str) -> None:

@@ -7,9 +7,10 @@ import hashlib
 import threading
 import weakref
 from collections import deque
+from collections.abc import Callable
 from concurrent.futures import CancelledError, Future, InvalidStateError
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Callable
+from typing import TYPE_CHECKING, Any
 
 from ._blobs import Blob, RecentBlobs
 from ._error import Error

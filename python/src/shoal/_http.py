@@ -11,10 +11,10 @@ import socket
 import ssl
 import sys
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from pathlib import PurePath
-from typing import IO, Any, Callable, Union, cast
+from typing import IO, Any, cast
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._error import Error, error_of
@@ -38,7 +38,7 @@ TICK_SECONDS = 0.2
 
 _HTTPS = "https://"
 
-Body = Union[bytes, IO[bytes], Iterable[bytes]]
+Body = bytes | IO[bytes] | Iterable[bytes]
 Tick = Callable[[], None]
 
 
@@ -262,7 +262,7 @@ def _refusal(response: http.client.HTTPResponse) -> Error:
     try:
         text = response.read()
         return error_of(json.loads(text)["error"])
-    except (http.client.HTTPException, OSError, ValueError, LookupError, TypeError):
+    except http.client.HTTPException, OSError, ValueError, LookupError, TypeError:
         return Error(f"the answer was {response.status} {response.reason}", "is it a peer of Shoal?", "bad_frame")
 
 
@@ -334,7 +334,7 @@ class _Waiter:
         while True:
             try:
                 return send_or_receive(buffer)
-            except socket.timeout as error:
+            except TimeoutError as error:
                 # With a number it is the kernel that has given the connection up.
                 if error.errno is not None:
                     raise

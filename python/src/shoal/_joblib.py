@@ -6,8 +6,9 @@ import functools
 import math
 import threading
 import weakref
+from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any, Callable
+from typing import TYPE_CHECKING, Any
 
 from ._caller import caller_named
 from ._error import Error

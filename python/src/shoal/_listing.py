@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
-from typing import Any, Generic, TypeVar
+from datetime import UTC, datetime
+from typing import Any
 
 from ._display import draw_html, draw_text
-
-_Row = TypeVar("_Row", bound="_Listed")
 
 
 class _Listed:
@@ -22,7 +20,7 @@ class _Listed:
         raise NotImplementedError
 
 
-class Listing(list[_Row], Generic[_Row]):
+class Listing[Row: _Listed](list[Row]):
     """A list that is shown as a table."""
 
     def __repr__(self) -> str:
@@ -202,4 +200,4 @@ def status_of(view: dict[str, Any]) -> Status:
 
 
 def _time(ms: int) -> datetime:
-    return datetime.fromtimestamp(ms / 1000, timezone.utc)
+    return datetime.fromtimestamp(ms / 1000, UTC)

@@ -8,7 +8,7 @@ another member is asked whether the mesh takes it for dead.
 from __future__ import annotations
 
 import threading
-from typing import Callable
+from collections.abc import Callable
 
 #: The seconds of silence before the peer is asked for its status.
 QUIET_SECONDS = 2.0

@@ -6,12 +6,12 @@ import datetime
 import decimal
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Union
+from typing import Any
 
 from ._error import Error
 
 #: Values by their names, or by their places.
-Params = Union[Mapping[str, Any], Sequence[Any]]
+Params = Mapping[str, Any] | Sequence[Any]
 
 
 def encode_params(params: Params | None) -> dict[str, Any]:

@@ -6,11 +6,9 @@ import sys
 import time
 from collections.abc import Mapping
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 if TYPE_CHECKING:
-    from typing_extensions import Self
-
     from ._http import Gateway
 
 #: A query shorter than this shows nothing of its way, in seconds.

@@ -7,10 +7,10 @@ import os
 import sys
 import threading
 from abc import abstractmethod
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from types import FrameType
-from typing import TYPE_CHECKING, Any, Callable, Literal, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, Unpack, overload
 
 import pyarrow as pa
 
@@ -35,8 +35,6 @@ from ._terms import Terms
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor, Future
-
-    from typing_extensions import Self, Unpack
 
     from ._actors.handle import Actor
     from ._dask_scheduler import DaskScheduler

@@ -8,7 +8,7 @@ import sys
 import time
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import TYPE_CHECKING, Literal, Union
+from typing import TYPE_CHECKING, Literal
 
 from ._error import Error, unknown_outcome
 from ._http import Gateway, PeerLost, PeersLost, Tick
@@ -18,9 +18,9 @@ from ._verification import warn_of_findings
 if TYPE_CHECKING:
     from ._session import Session
 
-Priority = Union[int, Literal["low", "normal", "high"]]
+Priority = int | Literal["low", "normal", "high"]
 #: Seconds, or a ``timedelta``.
-Duration = Union[float, timedelta]
+Duration = float | timedelta
 
 #: A request is given up once so many peers were lost under it, unless its job has outlived them.
 LOSSES_MAX = 2

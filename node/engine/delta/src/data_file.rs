@@ -14,7 +14,7 @@ use shoal_types::{Error, Result};
 use url::Url;
 
 use crate::actions::{DeletionVector, FileAction};
-use crate::kernel::ROOT;
+use crate::kernel::{ROOT, kernel_error};
 use crate::log::CONCURRENT_CALLS;
 use crate::{DeltaLog, Snapshot};
 
@@ -171,7 +171,7 @@ impl DeltaLog {
             let urls = vectors.iter().flatten().filter_map(|vector| vector.absolute_path(&root).transpose());
             kernel.read_all(&urls.collect::<KernelResult<BTreeSet<_>>>()?)?;
             let read = |vector: Option<DeletionVectorDescriptor>| match vector {
-                Some(vector) => Ok(runs(vector.read(kernel.storage_handler(), &root)?)),
+                Some(vector) => Ok(runs(vector.read(kernel.storage_handler(), &root).map_err(kernel_error)?)),
                 None => Ok(Vec::new()),
             };
             vectors.into_iter().map(read).collect()

@@ -15,8 +15,8 @@ use delta_kernel::engine::{arrow_conversion::TryFromArrow, parse_json, reader_op
 use delta_kernel::schema::{SchemaRef, StructType};
 use delta_kernel::{
     Engine, EngineData, EvaluationHandler, FileDataReadResultIterator, FileMeta, FileSlice, FilteredEngineData,
-    JsonHandler, KernelError, KernelResult, KernelResultIterator, KernelResultIteratorStatic, ParquetFooter,
-    ParquetHandler, PredicateRef, StorageHandler,
+    JsonHandler, KernelError, KernelResult, KernelResultIterator, ParquetFooter, ParquetHandler, PredicateRef,
+    StorageHandler,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use parquet::arrow::ArrowWriter;
@@ -34,6 +34,8 @@ use crate::log::CONCURRENT_CALLS;
 
 /// The kernel sees every table at this address, so that no folder's name has to be a URL.
 pub(crate) const ROOT: &str = "shoal://store/table/";
+
+type Items<T> = Box<dyn KernelResultIterator<T>>;
 
 /// The kernel's engine for one piece of work. Its methods block.
 #[derive(Clone)]
@@ -156,6 +158,17 @@ fn decode_parquet(content: Bytes, schema: SchemaRef, location: String) -> Kernel
     })))
 }
 
+/// Converts an error of the kernel's public API to the type that its engine interface uses.
+pub(crate) fn kernel_error(error: delta_kernel::Error) -> KernelError {
+    match error {
+        delta_kernel::Error::Kernel(error) => error,
+        delta_kernel::Error::Delta(error) => {
+            error.try_into_kernel_error().unwrap_or_else(|error| KernelError::Generic(error.message()))
+        }
+        other => KernelError::Generic(other.to_string()),
+    }
+}
+
 fn never_needed<T>(what: &str) -> KernelResult<T> {
     Err(KernelError::InternalError(format!("the kernel asked to {what}")))
 }
@@ -179,14 +192,15 @@ impl Engine for Kernel {
 }
 
 impl StorageHandler for Kernel {
-    fn list_from(&self, path: &Url) -> KernelResult<KernelResultIteratorStatic<FileMeta>> {
-        let after = self.name_of(path)?;
+    fn list_from(&self, path: &Url, end: Option<&Url>) -> KernelResult<Items<FileMeta>> {
+        let (after, end) = (self.name_of(path)?, end.map(|end| self.name_of(end)).transpose()?);
         // Checksum files only save work, and not every writer keeps them right.
         let files = self.0.listed.iter().filter(|file| file.file.name > after && !file.file.name.ends_with(".crc"));
+        let files = files.take_while(|file| end.as_ref().is_none_or(|end| file.file.name < *end));
         Ok(Box::new(files.map(|file| self.describe(file)).collect::<Vec<_>>().into_iter()))
     }
 
-    fn read_files(&self, files: Vec<FileSlice>) -> KernelResult<KernelResultIteratorStatic<Bytes>> {
+    fn read_files(&self, files: Vec<FileSlice>) -> KernelResult<Items<Bytes>> {
         let read = |(url, range): FileSlice| {
             // The listing shows every checkpoint, whereas this hint may be stale.
             if url.path().ends_with("/_last_checkpoint") {
@@ -239,7 +253,7 @@ impl JsonHandler for Kernel {
     fn write_json_file(
         &self,
         url: &Url,
-        data: KernelResultIterator<'_, FilteredEngineData>,
+        data: Box<dyn KernelResultIterator<FilteredEngineData> + '_>,
         overwrite: bool,
     ) -> KernelResult<u64> {
         let content = to_json_bytes(data)?;
@@ -258,7 +272,7 @@ impl ParquetHandler for Kernel {
         self.decode_all(files, schema, decode_parquet)
     }
 
-    fn write_parquet_file(&self, url: Url, data: KernelResultIteratorStatic<Box<dyn EngineData>>) -> KernelResult<u64> {
+    fn write_parquet_file(&self, url: Url, data: Items<Box<dyn EngineData>>) -> KernelResult<u64> {
         let mut writer = None;
         for batch in data {
             let batch = ArrowEngineData::try_from_engine_data(batch?)?;

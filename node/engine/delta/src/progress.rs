@@ -19,7 +19,7 @@ impl DeltaLog {
             }
         }
         let (files, app_id) = (self.list_for(latest).await?.files, app_id.to_owned());
-        self.with_kernel(files, move |kernel| open(kernel, latest)?.get_app_id_version(&app_id, kernel)).await
+        self.with_kernel(files, move |kernel| open(kernel, latest)?.reader().get_app_id_version(&app_id, kernel)).await
     }
 
     /// Whether another writer has changed the table's columns, replaced it or restored it since an application last

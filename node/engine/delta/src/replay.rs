@@ -9,7 +9,7 @@ use serde::Deserialize;
 use shoal_types::Result;
 
 use crate::actions::{Actions, CommitInfo, FileAction};
-use crate::kernel::{Kernel, ROOT};
+use crate::kernel::{Kernel, ROOT, kernel_error};
 use crate::log::{LOG_FOLDER, LogAnchor, LogListing};
 use crate::protocol::Protocol;
 use crate::undecided::NewName;
@@ -67,7 +67,8 @@ impl DeltaLog {
 
     /// Writes the checkpoint of a version that follows `anchor`, and `_last_checkpoint`.
     pub(crate) async fn write_checkpoint(&self, version: u64, anchor: &LogAnchor) -> Result<()> {
-        let write = move |kernel: &Kernel| open(kernel, version)?.checkpoint(kernel, None).map(drop);
+        let write =
+            move |kernel: &Kernel| open(kernel, version)?.checkpoint(kernel, None).map(drop).map_err(kernel_error);
         let listing = self.list_for(version).await?;
         let own_entry = listing.entries().rfind(|(at, _)| *at == version).map(|(_, file)| LogAnchor::of(file));
         let written = self.with_kernel(listing.files, write).await;
@@ -90,7 +91,7 @@ impl DeltaLog {
 }
 
 pub(crate) fn open(kernel: &Kernel, version: u64) -> KernelResult<SnapshotRef> {
-    delta_kernel::Snapshot::builder_for(ROOT).at_version(version).build(kernel)
+    delta_kernel::Snapshot::builder_for(ROOT).at_version(version).build(kernel).map_err(kernel_error)
 }
 
 fn read_state(kernel: &Kernel, version: u64) -> KernelResult<(Protocol, TableMetadata, Vec<FileAction>)> {
@@ -98,10 +99,10 @@ fn read_state(kernel: &Kernel, version: u64) -> KernelResult<(Protocol, TableMet
     let table = snapshot.table_configuration();
     let protocol = serde_json::from_value(serde_json::to_value(table.protocol())?)?;
     let metadata = TableMetadata::from_action(serde_json::to_value(table.metadata())?)?;
-    let scan = snapshot.scan_builder().without_row_transforms().build()?;
+    let scan = snapshot.scan_builder().without_row_transforms().build().map_err(kernel_error)?;
     let mut files = Vec::new();
-    for batch in scan.scan_metadata(kernel)? {
-        let json = to_json_bytes(std::iter::once(Ok(batch?.scan_files)))?;
+    for batch in scan.scan_metadata(kernel).map_err(kernel_error)? {
+        let json = to_json_bytes(std::iter::once(Ok(batch.map_err(kernel_error)?.scan_files)))?;
         for row in serde_json::Deserializer::from_slice(&json).into_iter() {
             let ScanRow { file, file_constant_values } = row?;
             let partition_values = file_constant_values.and_then(|constants| constants.partition_values);

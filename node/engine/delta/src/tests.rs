@@ -47,7 +47,7 @@ impl Table {
         let snapshot = self.latest().await;
         let mut transaction = Transaction::new(id.into(), "WRITE", Some(&snapshot), isolation);
         transaction.removed = snapshot.files.iter().filter(|file| removed.contains(&&*file.path)).cloned().collect();
-        postcard::from_bytes(&postcard::to_stdvec(&transaction).unwrap()).unwrap()
+        postcard::from_bytes(&postcard::to_vec(&transaction).unwrap()).unwrap()
     }
 
     async fn commit(&self, transaction: &Transaction, paths: &[&str]) -> Result<u64> {

@@ -165,7 +165,7 @@ impl NumberPattern {
 fn rounded(number: &str, places: usize) -> Option<String> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let all = whole.bytes().chain(fraction.bytes()).chain(std::iter::repeat(b'0'));
-    let mut digits = Vec::from_iter([b'0'].into_iter().chain(all.take(whole.len() + places + 1)));
+    let mut digits = Vec::from_iter(std::iter::once(b'0').chain(all.take(whole.len() + places + 1)));
     if !digits.iter().all(u8::is_ascii_digit) {
         return None;
     }

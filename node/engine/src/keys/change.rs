@@ -87,7 +87,7 @@ impl TableChange {
                 as_whole.push(key);
                 continue;
             };
-            let removed = Some(removed).filter(|_| !(is_replaced && key.is_unique()));
+            let removed = (!(is_replaced && key.is_unique())).then_some(removed);
             let keys = KeySet::new(self.after.key_files(key, &self.added)?, removed);
             adds_keys = adds_keys || !was_valid && !is_restore && keys.find(reader, Search::Any).await?.is_some();
             self.new_keys.insert(key.id.clone(), keys);

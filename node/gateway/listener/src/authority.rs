@@ -5,7 +5,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use data_encoding::HEXLOWER;
 use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, KeyUsagePurpose, date_time_ymd,
+    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+    date_time_ymd,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -59,9 +60,9 @@ impl Authority {
         params.use_authority_key_identifier_extension = true;
         set_validity(&mut params, CERTIFICATE_DAYS);
         // Signing takes only the name and key of the issuer, and both follow from the key.
-        let issuer = authority_params(&self.key).self_signed(&self.key).map_err(failed)?;
+        let issuer = Issuer::new(authority_params(&self.key), &self.key);
         let key = KeyPair::generate().map_err(failed)?;
-        let certificate = params.signed_by(&key, &issuer, &self.key).map_err(failed)?;
+        let certificate = params.signed_by(&key, &issuer).map_err(failed)?;
         let mut identity = Identity::from_pem(certificate.pem().as_bytes(), key.serialize_pem().as_bytes())?;
         identity.authority = Some(self.certificate.clone());
         Ok(identity)

@@ -207,5 +207,5 @@ fn a_key_of_another_certificate_is_refused() {
 #[test]
 fn libraries_can_build_their_own_configurations() {
     install_crypto_provider();
-    let _ = (rustls::ClientConfig::builder(), rustls::ServerConfig::builder());
+    assert!(rustls::crypto::CryptoProvider::get_default().is_some());
 }

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use http::{Extensions, HeaderName, Uri};
+use http::{HeaderName, Uri};
 use s3s::dto::{Metadata, Timestamp, TimestampFormat};
 use s3s::{S3ErrorCode, S3Result, s3_error};
 use shoal_types::Attributes;
 
-use crate::dates::GivenExpires;
 use crate::error::with_code;
 use crate::header;
 use crate::limits::{TAG_KEY_CHARS_MAX, TAG_VALUE_CHARS_MAX, TAGS_MAX};
@@ -22,7 +21,7 @@ macro_rules! attributes_in {
                 ("content-encoding", $request.input.content_encoding.as_deref().map($crate::attributes::encoding)),
                 ("content-language", $request.input.content_language.clone()),
                 ("content-type", $request.input.content_type.clone()),
-                ("expires", $crate::attributes::expires($request.input.expires.as_ref(), &$request.extensions)),
+                ("expires", $request.input.expires.clone()),
             ],
             metadata: $request.input.metadata.clone(),
             tagging: $request.input.tagging.as_deref(),
@@ -92,10 +91,6 @@ pub(crate) fn tags(pairs: impl Iterator<Item = (String, String)>) -> S3Result<BT
 /// `Content-Encoding` without `aws-chunked`, which concerns only the way to the peer.
 pub(crate) fn encoding(header: &str) -> String {
     header.split(',').filter(|coding| coding.trim() != "aws-chunked").collect::<Vec<_>>().join(",").trim().into()
-}
-
-pub(crate) fn expires(parsed: Option<&Timestamp>, extensions: &Extensions) -> Option<String> {
-    parsed.map(http_date).or_else(|| extensions.get::<GivenExpires>().map(|given| given.0.clone()))
 }
 
 pub(crate) fn http_date(time: &Timestamp) -> String {

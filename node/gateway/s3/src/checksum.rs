@@ -193,6 +193,7 @@ impl Checksum {
             checksum_sha1: of(Algorithm::Sha1),
             checksum_sha256: of(Algorithm::Sha256),
             checksum_type: checksum.map(Self::kind),
+            ..Default::default()
         }
     }
 

@@ -2,11 +2,10 @@
 //!
 //! RFC 9110 has three forms, and a condition that is no date is ignored. `Expires` is any text, such as `0`.
 
-use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
 
 use chrono::DateTime;
-use http::{Extensions, HeaderMap, HeaderValue, Uri};
+use http::{HeaderMap, HeaderValue, Uri};
 use s3s::dto::{Timestamp, TimestampFormat};
 
 use crate::header;
@@ -23,34 +22,13 @@ pub const DELETION_CONDITION: &str = "x-amz-if-match-last-modified-time";
 
 pub(crate) const RESPONSE_EXPIRES: &str = "response-expires";
 
-/// The `Expires` of a request, or the one that it wants in its answer, if s3s cannot read it.
+/// The `Expires` that a request wants in its answer, if s3s cannot read it.
 #[derive(Clone)]
 pub(crate) struct GivenExpires(pub(crate) String);
 
-/// The `Expires` of an answer, if s3s cannot write it. An operation finds this in the extensions of its request.
-#[derive(Clone, Default)]
-pub(crate) struct AnsweredExpires(Arc<OnceLock<HeaderValue>>);
-
-impl AnsweredExpires {
-    pub(crate) fn into_headers(self) -> HeaderMap {
-        self.0.get().map(|value| (http::header::EXPIRES, value.clone())).into_iter().collect()
-    }
-}
-
-/// The `Expires` of an object as a field of an answer. One that is no date goes to [`AnsweredExpires`] instead.
-pub(crate) fn answer_expires(stored: Option<&String>, extensions: &Extensions) -> Option<Timestamp> {
-    let text = extensions.get::<GivenExpires>().map(|given| &given.0).or(stored)?;
-    let date = parse_strictly(text);
-    if let (None, Some(answered), Ok(value)) = (&date, extensions.get::<AnsweredExpires>(), HeaderValue::from_str(text))
-    {
-        answered.0.get_or_init(|| value);
-    }
-    date
-}
-
 /// Whether s3s would refuse a request for one of its dates.
 pub(crate) fn has_other_form(uri: &Uri, headers: &HeaderMap) -> bool {
-    let mut names = CONDITIONS.into_iter().chain([DELETION_CONDITION, "expires"]);
+    let mut names = CONDITIONS.into_iter().chain([DELETION_CONDITION]);
     names.any(|name| other_form(headers, name).is_some()) || other_response_expires(uri).is_some()
 }
 
@@ -58,8 +36,8 @@ pub(crate) fn other_response_expires(uri: &Uri) -> Option<String> {
     header::parameter(uri, RESPONSE_EXPIRES).filter(|text| parse_strictly(text).is_none()).map(String::from)
 }
 
-/// Gives conditions the form that s3s reads, and removes those that are no dates. Returns an `Expires` that it removed.
-pub fn rewrite(headers: &mut HeaderMap) -> Option<String> {
+/// Gives conditions the form that s3s reads, and removes those that are no dates.
+pub fn rewrite(headers: &mut HeaderMap) {
     for name in CONDITIONS.into_iter().chain([DELETION_CONDITION]) {
         let Some(text) = other_form(headers, name) else { continue };
         if let Some(date) = to_usual_form(&text) {
@@ -68,9 +46,6 @@ pub fn rewrite(headers: &mut HeaderMap) -> Option<String> {
             headers.remove(name);
         }
     }
-    let expires = other_form(headers, "expires")?;
-    headers.remove("expires");
-    Some(expires)
 }
 
 fn other_form(headers: &HeaderMap, name: &str) -> Option<String> {

@@ -41,11 +41,10 @@ impl S3Route for HeaderRewrite {
         if has_ignored_range(&headers) {
             headers.remove("range");
         }
-        let (to_store, to_answer) = (dates::rewrite(&mut headers), dates::other_response_expires(&uri));
+        dates::rewrite(&mut headers);
         let mut dropped = vec!["Signature", "X-Amz-Signature"];
-        dropped.extend(to_answer.is_some().then_some(dates::RESPONSE_EXPIRES));
-        let expires = if method.is_safe() { to_answer } else { to_store };
-        if let Some(expires) = expires {
+        if let Some(expires) = dates::other_response_expires(&uri) {
+            dropped.push(dates::RESPONSE_EXPIRES);
             extensions.insert(GivenExpires(expires));
         }
 

@@ -20,8 +20,6 @@ use s3s::dto::*;
 use s3s::{S3, S3Request, S3Response, S3Result, s3_error};
 use shoal_runtime::Peer;
 
-use crate::dates::AnsweredExpires;
-
 /// It holds no peer: each request brings one that has the rights of its key.
 pub(crate) struct Operations;
 
@@ -39,10 +37,7 @@ macro_rules! operations {
                     Box::pin(async move {
                         let peer: Peer = request.extensions.remove().ok_or_else(|| s3_error!(AccessDenied))?;
                         request.trailing_headers = request.trailing_headers.take().or(request.extensions.remove());
-                        let expires = AnsweredExpires::default();
-                        request.extensions.insert(expires.clone());
-                        let output = $module::$name(&peer, request).await?;
-                        Ok(S3Response::with_headers(output, expires.into_headers()))
+                        $module::$name(&peer, request).await.map(S3Response::new)
                     })
                 }
                 boxed(request)

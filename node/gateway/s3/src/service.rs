@@ -49,6 +49,11 @@ fn builder(keys: &Keys, hosts: &Hosts) -> S3ServiceBuilder {
     config.form_max_field_size = FORM_FIELDS_BYTES_MAX;
     config.form_max_fields_size = FORM_FIELDS_BYTES_MAX;
     config.presigned_url_max_skew_time_secs = CLOCK_SKEW_MAX.as_secs() as u32;
+    config.enable_sig_v2 = true;
+    // The operations apply the limits of objects, also to a request that `HeaderRewrite` passes on.
+    (config.put_object_max_size, config.custom_route_max_body_size) = (None, None);
+    // The checks of a request judge it as it was sent, and assume that `x-id` does not choose the operation.
+    (config.normalize_content_length, config.operation_id_routing) = (false, false);
     let mut builder = S3ServiceBuilder::new(Operations);
     builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config))));
     builder.set_validation(BucketNames);

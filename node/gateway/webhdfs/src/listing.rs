@@ -104,7 +104,7 @@ impl FileSystem {
             });
         };
         let mut query = ListQuery {
-            after: Some(format!("{prefix}{after}")).filter(|_| !after.is_empty()),
+            after: (!after.is_empty()).then(|| format!("{prefix}{after}")),
             prefix,
             delimiter: Some("/".into()),
             limit: ListQuery::LIMIT_MAX,

@@ -1,5 +1,7 @@
 //! The task that owns the swarm: listens, dials, closes.
 
+#![expect(unreachable_code, reason = "the derive macro NetworkBehaviour passes on events of an empty type")]
+
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -40,7 +40,7 @@ impl Invite {
     /// Encodes the invite as one line.
     pub fn to_text(&self) -> Result<String, String> {
         let addresses: Vec<String> = self.addresses.iter().take(ADDRESSES_MAX).cloned().collect();
-        let mut bytes = postcard::to_stdvec(&Self { addresses, secret: self.secret.clone() })
+        let mut bytes = postcard::to_vec(&Self { addresses, secret: self.secret.clone() })
             .map_err(|error| format!("an invite does not encode: {error}"))?;
         let check = blake3::hash(&bytes);
         bytes.extend_from_slice(&check.as_bytes()[..CHECK_BYTES]);

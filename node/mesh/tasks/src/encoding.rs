@@ -2,8 +2,11 @@
 
 mod canonical;
 
+use std::convert::Infallible;
+
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use shoal_types::wire::{self, PostcardError};
 use shoal_types::{Error, Result};
 
 use self::canonical::Canonical;
@@ -16,7 +19,11 @@ const FORMAT_HINT: &str = "values travel without the names of their fields, so s
 #[inline]
 pub(crate) fn encode<T: Serialize>(value: &T, bytes: &mut Vec<u8>) -> Result<()> {
     postcard::serialize_with_flavor(&Canonical(value), Append(bytes)).map_err(|error| {
-        Error::invalid(format!("a value of the type {} cannot be sent: {error}", signature_of::<T>()), FORMAT_HINT)
+        let why = match error {
+            postcard::SerializerError::SeqLengthUnknown => "the length of a sequence or a map is not known in advance",
+            _ => "its implementation of Serialize failed",
+        };
+        Error::invalid(format!("a value of the type {} cannot be sent: {why}", signature_of::<T>()), FORMAT_HINT)
     })
 }
 
@@ -25,15 +32,17 @@ struct Append<'a>(&'a mut Vec<u8>);
 
 impl postcard::ser_flavors::Flavor for Append<'_> {
     type Output = ();
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
     #[inline]
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.0.push(byte);
         Ok(())
     }
 
     #[inline(always)]
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), Infallible> {
         // Most varints are this short, and a copy of a fixed size needs no call.
         match *bytes {
             [a] => self.0.push(a),
@@ -44,7 +53,7 @@ impl postcard::ser_flavors::Flavor for Append<'_> {
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<()> {
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }
@@ -65,11 +74,11 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
 }
 
 #[cold]
-fn unreadable(signature: &str, left_over: postcard::Result<&[u8]>) -> Error {
+fn unreadable(signature: &str, left_over: Result<&[u8], PostcardError>) -> Error {
     let (why, hint) = match left_over {
-        Err(postcard::Error::WontImplement) => ("it needs a format that describes itself".into(), FORMAT_HINT),
         Ok(rest) => (format!("{} bytes are left over", rest.len()), CHANGED_HINT),
-        Err(error) => (error.to_string(), CHANGED_HINT),
+        Err(error) if wire::needs_self_description(&error) => (wire::cause(&error).into(), FORMAT_HINT),
+        Err(error) => (wire::cause(&error).into(), CHANGED_HINT),
     };
     Error::invalid(format!("a value of the type {signature} cannot be read: {why}"), hint)
 }
@@ -120,7 +129,7 @@ mod tests {
 
     #[test]
     fn equal_values_have_equal_bytes_wherever_their_hash_tables_are() {
-        assert_ne!(postcard::to_stdvec(&nested()), postcard::to_stdvec(&nested()));
+        assert_ne!(postcard::to_vec(&nested()), postcard::to_vec(&nested()));
         assert_eq!(encoded(&nested()), encoded(&nested()));
         assert_eq!(json(&nested()), json(&nested()));
         assert_eq!(decode::<Nested>(&encoded(&nested()).unwrap()), Ok(nested()));
@@ -129,7 +138,7 @@ mod tests {
     #[test]
     fn other_collections_keep_their_order() {
         let value = (vec![3u32, 1, 2], BTreeMap::from([(-1i32, 'a'), (300, 'b')]), Some(None::<u8>), u128::MAX);
-        assert_eq!(encoded(&value).unwrap(), postcard::to_stdvec(&value).unwrap());
+        assert_eq!(encoded(&value).unwrap(), postcard::to_vec(&value).unwrap());
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl FrameStore {
             Some(engine) => Some(engine.reserve_prefetch(bytes.len() as u64)?),
             None => None,
         };
-        self.budget.free_bytes.fetch_update(Relaxed, Relaxed, |free| free.checked_sub(bytes.len() as u64)).ok()?;
+        self.budget.free_bytes.try_update(Relaxed, Relaxed, |free| free.checked_sub(bytes.len() as u64)).ok()?;
         let frame = Budgeted { bytes: Bytes::copy_from_slice(bytes), budget: self.budget.clone(), _reservation };
         Some(Frame::Memory(Bytes::from_owner(frame)))
     }

@@ -42,7 +42,7 @@ fn tasks() -> Tasks {
 }
 
 fn serialized<T: Value>(handle: &impl Value) -> T {
-    postcard::from_bytes(&postcard::to_stdvec(handle).unwrap()).unwrap()
+    postcard::from_bytes(&postcard::to_vec(handle).unwrap()).unwrap()
 }
 
 async fn start_in(dir: &Path) -> Mesh {
@@ -65,7 +65,7 @@ async fn rows_keep_their_order_through_a_loop_with_any_partitions() {
             rows = mesh.cache(SCALE, (rows, factors.clone(), partitions)).await.unwrap();
         }
         assert_eq!(rows.len(), count);
-        assert!(postcard::to_stdvec(&rows).unwrap().len() < 500);
+        assert!(postcard::to_vec(&rows).unwrap().len() < 500);
         let adopted: Cached<u64> = other.adopt(&serialized(&rows)).await.unwrap();
         assert!(other.collect(&adopted).await.unwrap().into_iter().eq((0..count).map(|row| row * 8)));
     }

@@ -51,8 +51,8 @@ impl Job {
         let (stage, mut outputs, mut bytes) = (&self.stages[at], Vec::new(), 0u64);
         // The last run ends the job, which needs the reports of all tasks.
         let end = stage.tasks.len() - usize::from(!stage.is_done());
-        for partition in first..end {
-            let TaskState::Done { attempt, peer, report } = &stage.tasks[partition].state else { break };
+        for (partition, task) in stage.tasks[..end].iter().enumerate().skip(first) {
+            let TaskState::Done { attempt, peer, report } = &task.state else { break };
             let output = OutputId { task: self.task_id((at, partition)), attempt: *attempt };
             outputs.push(InputPin { output, holder: *peer });
             bytes = bytes.saturating_add(size(report));

@@ -64,7 +64,7 @@ impl Job {
                 return None;
             }
             let choices = [
-                Some(&stage.reserved).filter(|_| !fits_member || !self.guests.contains(&peer)),
+                (!fits_member || !self.guests.contains(&peer)).then_some(&stage.reserved),
                 stage.pending_by_first.get(&peer),
                 stage.pending_by_preferred.get(&peer),
                 stage.pending_by_site.get(&self.sites.site_of(peer)),

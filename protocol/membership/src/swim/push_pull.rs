@@ -145,7 +145,7 @@ impl Swim {
                     break;
                 }
                 // Writing to memory does not fail.
-                members = postcard::to_extend(member, members).unwrap_or_default();
+                members = postcard::serialize_with_flavor(member, members).unwrap_or_default();
                 some = true;
             }
             if !told.is_empty() && members.len() + told.len() > self.packet_bytes_max {

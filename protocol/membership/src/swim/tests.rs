@@ -104,8 +104,8 @@ impl World {
 fn everyone_learns_of_everyone_from_one() {
     let mut world = World::of(20);
     world.run_until(Duration::from_secs(5));
-    for observer in 0..20 {
-        let alive = world.peers[observer].members().iter().filter(|view| view.health == Health::Alive).count();
+    for (observer, peer) in world.peers.iter().enumerate() {
+        let alive = peer.members().iter().filter(|view| view.health == Health::Alive).count();
         assert_eq!(alive, 19, "as peer {observer} sees it");
     }
 }

@@ -328,7 +328,7 @@ pub(super) fn accuse(suspect: &Member<Identity>) -> Action {
 /// A packet about one member.
 pub(super) fn only(member: &Member<Identity>) -> bytes::Bytes {
     // Writing to memory does not fail.
-    let members = postcard::to_stdvec(member).unwrap_or_default();
+    let members = postcard::to_vec(member).unwrap_or_default();
     Packet::Members { buckets: &[], members: &members, asks: false }.to_bytes()
 }
 

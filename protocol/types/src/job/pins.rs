@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn a_pin_on_nobody_is_refused() {
-        let bad = postcard::to_allocvec(&Pins {
+        let bad = postcard::to_vec(&Pins {
             holders: vec![],
             stages: vec![(JobId::from_bytes([1; 10]), StageId(1))],
             inputs: vec![vec![Pin { stage: 0, partition: 0, attempt: 0, holder: 0 }]],

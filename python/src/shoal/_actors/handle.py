@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any, Callable, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn, Self
 
 from .._error import Error
 
 if TYPE_CHECKING:
-    from typing_extensions import Self
-
     from .start import Caller
 
 

@@ -9,8 +9,8 @@ import socket
 import threading
 import time
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Callable
 
 from .._error import Error
 from .._function import Function

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import math
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from datetime import datetime, timedelta, tzinfo
-from typing import Any, Callable, NoReturn, Union
+from typing import Any, NoReturn
 
 from .._error import Error
 from .._params import Params, encode_params
@@ -21,7 +21,7 @@ ALARM_SECONDS_MAX = 1e9
 TURN_DELAY_SECONDS_MAX = 60
 
 #: The method that receives the outcome of a job, or its name.
-Then = Union[Callable[..., Any], str, None]
+Then = Callable[..., Any] | str | None
 
 #: That of the call that runs in this process.
 current: ActorContext | None = None

@@ -12,9 +12,9 @@ import pickle
 import sys
 import types
 import weakref
-from collections.abc import MutableMapping
+from collections.abc import Callable, MutableMapping
 from concurrent.futures import Future
-from typing import Any, Callable
+from typing import Any
 
 import cloudpickle
 

@@ -12,8 +12,9 @@ import sys
 import time
 import traceback
 import types
-from datetime import datetime, timezone
-from typing import Any, Callable
+from collections.abc import Callable
+from datetime import UTC, datetime
+from typing import Any
 
 from .._worker import classes, scope  # noqa: F401, pickles name their hooks
 from . import context, printing
@@ -65,7 +66,7 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
     for at, ((call_id, kind), value) in enumerate(zip(turn["calls"], values)):
         call = context.ActorContext(turn["name"], call_id, cls, clock)
         if kind == "alarm":
-            call.alarm_time = datetime.fromtimestamp(turn["alarm_ms"] / 1000, timezone.utc)
+            call.alarm_time = datetime.fromtimestamp(turn["alarm_ms"] / 1000, UTC)
         context.current = None if kind == "function" else call
         is_compared = at in unattended and stored is not None
         before = _snapshot(actor) if is_compared and at and len(stored or b"") <= COMPARED_STATE_BYTES_MAX else None

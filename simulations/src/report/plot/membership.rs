@@ -14,10 +14,8 @@ pub(super) fn panel<'a>(scene: &'a Scene<'_>) -> Option<Panel<'a>> {
     let up = points(samples, |sample| f64::from(sample.hosts_up));
     let least = points(samples, |sample| f64::from(sample.members_alive_min));
     let most = points(samples, |sample| f64::from(sample.members_alive_max));
-    let (low, high) = match up.iter().chain(&least).map(|(_, value)| *value).reduce(f64::min) {
-        Some(low) => (low, highest(&up).max(highest(&most))),
-        None => return None,
-    };
+    let low = up.iter().chain(&least).map(|(_, value)| *value).reduce(f64::min)?;
+    let high = highest(&up).max(highest(&most));
     // Few deaths among many would not be seen above zero.
     let cut = low > 0.5 * high;
     let floor = if cut { (low - 0.15 * (high - low)).floor() - 1.0 } else { 0.0 };

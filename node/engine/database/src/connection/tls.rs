@@ -65,7 +65,9 @@ pub(super) async fn negotiate(
         b'N' => return Err(io::Error::other("the server does not offer it")),
         _ => return Err(io::Error::other("the server does not answer as PostgreSQL does")),
     }
-    let builder = ClientConfig::builder();
+    let builder = ClientConfig::builder_with_provider(Arc::new(crypto::aws_lc_rs::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?;
     let verifier = Verifier {
         roots: (mode >= SslMode::VerifyCa || route.root_certificates.is_some()).then(|| trusted_roots(route)),
         checks_name: mode == SslMode::VerifyFull,

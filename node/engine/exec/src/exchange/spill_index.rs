@@ -48,7 +48,7 @@ impl SpillIndex {
             self.words(file, self.buckets + u64::from(buckets.start)..self.buckets + u64::from(buckets.end) + 1)?;
         let word_of = |frame: u64| frame.saturating_mul(2).saturating_add(2 * self.buckets + 1);
         let spans = self.words(file, word_of(starts[0])..word_of(starts[buckets.len()]))?;
-        let mut spans = spans.chunks_exact(2).map(|span| FrameSpan { offset: span[0], bytes: span[1] as u32 });
+        let mut spans = spans.as_chunks().0.iter().map(|&[offset, bytes]| FrameSpan { offset, bytes: bytes as u32 });
         let bucket = |ends: &[u64]| {
             let frames = ends[1].checked_sub(ends[0]).ok_or_else(bad)?;
             Ok(Bucket { spans: spans.by_ref().take(frames as usize).collect(), ..Bucket::default() })

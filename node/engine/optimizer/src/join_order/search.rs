@@ -108,7 +108,7 @@ impl JoinGraph {
         let rows: Vec<f64> = (0..sets).map(|set| self.rows_of(set as RelationSet)).collect();
         let mut best = vec![(JoinCost::NONE, 0_usize); sets];
         for set in 1..sets {
-            let first = set & set.wrapping_neg();
+            let first = set.isolate_lowest_one();
             let others = set ^ first;
             let mut right = others;
             let mut cheapest = None;

@@ -36,7 +36,7 @@ impl Cell {
             Data::DateTime(serial) => {
                 let days = serial.as_f64();
                 // The year 9999 ends before this day.
-                let time = Some(serial).filter(|_| days.abs() < 3e6).and_then(|serial| match days {
+                let time = (days.abs() < 3e6).then_some(serial).and_then(|serial| match days {
                     _ if serial.is_duration() => serial.as_duration().map(Self::Duration),
                     0.0..1.0 => serial.as_datetime().map(|time| Self::Time(time.time())),
                     _ => serial.as_datetime().map(Self::Timestamp),

@@ -25,7 +25,7 @@ pub(super) async fn list_buckets(peer: &Peer, request: S3Request<ListBucketsInpu
     let page = all.iter().take(size).map(|(name, created_ms)| Bucket {
         name: Some(name.to_string()),
         creation_date: Some(names::timestamp(*created_ms)),
-        bucket_region: None,
+        ..Bucket::default()
     });
     Ok(ListBucketsOutput {
         buckets: Some(page.collect()),
@@ -39,7 +39,7 @@ pub(super) async fn list_buckets(peer: &Peer, request: S3Request<ListBucketsInpu
 pub(super) async fn create_bucket(peer: &Peer, request: S3Request<CreateBucketInput>) -> S3Result<CreateBucketOutput> {
     let bucket = names::bucket_name(&request.input.bucket)?;
     peer.create_bucket(&bucket).await.or_s3()?;
-    Ok(CreateBucketOutput { location: Some(format!("/{bucket}")) })
+    Ok(CreateBucketOutput { location: Some(format!("/{bucket}")), bucket_arn: None })
 }
 
 pub(super) async fn head_bucket(peer: &Peer, request: S3Request<HeadBucketInput>) -> S3Result<HeadBucketOutput> {

@@ -40,7 +40,7 @@ macro_rules! look_up {
         let checksum = Checksum::of_stored(attributes.checksum.as_ref()).filter(|_| wants_checksum && range.is_none());
         let header =
             |name: &str, overridden: &Option<String>| overridden.as_ref().or(attributes.headers.get(name)).cloned();
-        let expires = || dates::answer_expires(attributes.headers.get("expires"), &$request.extensions);
+        let expires = || $request.extensions.get::<dates::GivenExpires>().map(|given| given.0.clone());
         let answer = $output {
             accept_ranges: Some("bytes".into()),
             content_length: Some(range.as_ref().map_or(bytes, |range| range.end - range.start) as i64),
@@ -52,7 +52,7 @@ macro_rules! look_up {
             content_encoding: header("content-encoding", &input.response_content_encoding),
             content_language: header("content-language", &input.response_content_language),
             content_type: header("content-type", &input.response_content_type).or(Some(ANY_TYPE.into())),
-            expires: input.response_expires.clone().or_else(expires),
+            expires: header("expires", &input.response_expires.as_ref().map(http_date).or_else(expires)),
             metadata: Some(attributes.user.clone().into_iter().collect()),
             parts_count: input.part_number.and(count(attributes.part_bytes.len())),
             checksum_type: checksum.as_ref().map(Checksum::kind),

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::sync::{Arc, LazyLock};
 
 use shoal_types::{Error, Result};
+use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
@@ -38,7 +39,10 @@ impl Broker {
             }
             None => SYSTEM_ROOTS.clone(),
         };
-        let config = ClientConfig::builder().with_root_certificates(roots);
+        let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
+            .with_safe_default_protocol_versions()
+            .map_err(|error| Error::bug(format!("cannot configure TLS: {error}")))?
+            .with_root_certificates(roots);
         let Some(chain) = chain else { return Ok(Some(config.with_no_client_auth())) };
         let key = PrivateKeyDer::from_pem_slice(self.login.get("sslkey").unwrap_or_default().as_bytes());
         let key = key.map_err(|_| self.unusable("sslkey", "it holds no key in PEM"))?;

@@ -71,7 +71,7 @@ async fn retention_ms(cluster: &mut Cluster, topic: &Topic) -> Option<Option<u64
     cluster.keep(connection);
     let configs = &answer.results.first()?.configs;
     let [policy, retention] = keys.map(|key| configs.iter().find(|it| &*it.name == key)?.value.as_deref());
-    Some(Some(retention?.parse().ok()?).filter(|_| policy.is_none_or(|policy| policy.contains("compact"))))
+    Some(policy.is_none_or(|policy| policy.contains("compact")).then_some(retention?.parse().ok()?))
 }
 
 fn now_ms() -> u64 {

@@ -91,11 +91,11 @@ impl Message {
             }
             Self::Welcome(proof, info) => {
                 bytes.extend_from_slice(proof);
-                bytes = postcard::to_extend(info, bytes).ok()?;
+                postcard::to_extend(info, &mut bytes).ok()?;
                 1
             }
             Self::Info(info) => {
-                bytes = postcard::to_extend(info, bytes).ok()?;
+                postcard::to_extend(info, &mut bytes).ok()?;
                 2
             }
             Self::Done => 3,

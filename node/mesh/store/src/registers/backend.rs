@@ -1,8 +1,8 @@
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::{fmt, io};
 
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 use shoal_ports::DiskFile;
 
 /// A [`DiskFile`] as redb wants to see it.
@@ -21,23 +21,23 @@ impl fmt::Debug for Backend {
 }
 
 impl StorageBackend for Backend {
-    fn len(&self) -> io::Result<u64> {
-        self.file.len()
+    fn len(&self) -> Result<u64, BackendError> {
+        Ok(self.file.len()?)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read_at(offset, out)
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        Ok(self.file.read_at(offset, out)?)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.set_len(len).inspect(|()| self.file_bytes.store(len, Ordering::Relaxed))
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.file.set_len(len).inspect(|()| self.file_bytes.store(len, Ordering::Relaxed))?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        self.file.sync().inspect_err(|_| self.sync_failed.store(true, Ordering::Release))
+    fn sync_data(&self) -> Result<(), BackendError> {
+        Ok(self.file.sync().inspect_err(|_| self.sync_failed.store(true, Ordering::Release))?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.file.write_at(offset, data)
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        Ok(self.file.write_at(offset, data)?)
     }
 }

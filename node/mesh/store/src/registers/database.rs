@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use bytes::Bytes;
-use redb::{Durability, ReadableDatabase, TableDefinition};
+use redb::{CompactionMode, Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use shoal_ports::{Disk, WritePriority};
 use shoal_types::{Error, Result};
 
@@ -213,7 +213,7 @@ impl Database {
         self.with(|redb| {
             let table = redb.begin_read()?.open_table(table.definition())?;
             let mut rows = Vec::new();
-            for row in table.range::<&[u8]>((from, Bound::Unbounded))?.take(limit) {
+            for row in table.range((from, Bound::Unbounded))?.take(limit) {
                 let (key, value) = row?;
                 if !key.value().starts_with(prefix) {
                     break;
@@ -275,7 +275,7 @@ impl Database {
         self.trustworthy()?;
         let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
         let Some(redb) = open.as_mut() else { return Ok(()) };
-        if let Err(error) = guarded(|| Ok(redb.compact()?)) {
+        if let Err(error) = guarded(|| Ok(redb.compact(CompactionMode::Balanced)?)) {
             *open = None;
             return Err(self.failure(&error));
         }

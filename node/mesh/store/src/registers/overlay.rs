@@ -6,7 +6,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 use shoal_ports::DiskFile;
 
 /// The file must not change while this exists.
@@ -40,11 +40,11 @@ impl fmt::Debug for Overlay {
 }
 
 impl StorageBackend for Overlay {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.changes().length)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let end = offset + out.len() as u64;
         let (stored, added) = out.split_at_mut(end.min(self.file_bytes).saturating_sub(offset) as usize);
         if !stored.is_empty() {
@@ -61,16 +61,16 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.changes().length = len;
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.changes().writes.push((offset, data.to_vec()));
         Ok(())
     }

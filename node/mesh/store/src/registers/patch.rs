@@ -33,7 +33,7 @@ pub(super) fn encode(old: &[u8], new: &Bytes) -> Option<Bytes> {
     }
     let mut starts = vec![0; 2 * old.len() / BLOCK_BYTES];
     let slots = starts.len();
-    for (number, block) in old.chunks_exact(BLOCK_BYTES).enumerate() {
+    for (number, block) in old.as_chunks::<BLOCK_BYTES>().0.iter().enumerate() {
         starts[slot(block, slots)] = number * BLOCK_BYTES;
     }
     let (mut pieces, mut done, mut at) = (Vec::new(), 0, 0);
@@ -76,7 +76,7 @@ fn slot(block: &[u8], slots: usize) -> usize {
 }
 
 fn shared_prefix(one: &[u8], other: &[u8]) -> usize {
-    let blocks = one.chunks_exact(BLOCK_BYTES).zip(other.chunks_exact(BLOCK_BYTES));
+    let blocks = one.as_chunks::<BLOCK_BYTES>().0.iter().zip(other.as_chunks::<BLOCK_BYTES>().0);
     let whole = blocks.take_while(|(a, b)| a == b).count() * BLOCK_BYTES;
     whole + one[whole..].iter().zip(&other[whole..]).take_while(|(a, b)| a == b).count()
 }

@@ -25,16 +25,13 @@ enum KeyRow {
 }
 
 pub(super) fn encode(row: &impl Serialize) -> Result<Bytes> {
-    let bytes = postcard::to_extend(row, vec![MARK]);
+    let bytes = postcard::serialize_with_flavor(row, vec![MARK]);
     bytes.map(Bytes::from).map_err(|error| Error::bug(format!("cannot encode a row: {error}")))
 }
 
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> postcard::Result<T> {
-    let [MARK, body @ ..] = bytes else { return Err(postcard::Error::DeserializeBadEncoding) };
-    match postcard::take_from_bytes(body)? {
-        (row, []) => Ok(row),
-        _ => Err(postcard::Error::DeserializeBadEncoding),
-    }
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, &'static str> {
+    let [MARK, body @ ..] = bytes else { return Err("the first byte is not that of a row") };
+    postcard::from_bytes_exact(body).map_err(|error| shoal_types::wire::cause(&error))
 }
 
 impl From<Ballot> for BallotRow {

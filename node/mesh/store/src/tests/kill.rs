@@ -19,7 +19,7 @@ const FIRST: &str = "SHOAL_STORE_TEST_FIRST";
 fn writer() {
     let (Ok(dir), Ok(first)) = (std::env::var(DIR), std::env::var(FIRST)) else { return };
     let store = LocalStore::open(Arc::new(LocalDisk::open(dir).unwrap()), config()).unwrap();
-    for n in first.parse::<u64>().unwrap().. {
+    for n in first.parse::<u64>().unwrap()..u64::MAX {
         let (id, bytes) = chunk(n);
         store.chunk_put(id, &bytes).unwrap();
         store.register_put(&[entry("b/counter", n).into(), entry(&format!("b/{n}"), n).into()]).unwrap();

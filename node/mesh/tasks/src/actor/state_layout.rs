@@ -54,7 +54,7 @@ pub(super) fn check_layout<A: Actor>(actor: A, stored: &[u8]) -> Result<A> {
         let (subject, value) = fact.split_first_chunk()?;
         Some(facts.get(&u64::from_le_bytes(*subject))?.1?.to_le_bytes() != value)
     };
-    if stored.chunks_exact(FACT_BYTES).any(|fact| conflicts(fact) == Some(true)) {
+    if stored.as_chunks::<FACT_BYTES>().0.iter().any(|fact| conflicts(fact) == Some(true)) {
         let what = format!("the types or the order of the fields or variants of '{}' have changed", A::CLASS);
         let hint =
             "raise its VERSION and write Actor::upgrade; keep a renamed variant's old name with #[serde(rename)]";

@@ -32,7 +32,7 @@ fn is_hash_table<C>() -> bool {
 
 /// Sorts items by the bytes of their keys, which need no `Ord`.
 fn sorted<T, K: Serialize, E: Error>(items: impl Iterator<Item = T>, key: fn(&T) -> &K) -> Result<Vec<T>, E> {
-    let keyed = items.map(|item| Ok((postcard::to_stdvec(&Canonical(key(&item))).map_err(E::custom)?, item)));
+    let keyed = items.map(|item| Ok((postcard::to_vec(&Canonical(key(&item))).map_err(E::custom)?, item)));
     let mut keyed = keyed.collect::<Result<Vec<_>, E>>()?;
     keyed.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
     Ok(keyed.into_iter().map(|(_, item)| item).collect())

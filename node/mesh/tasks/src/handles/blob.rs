@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_types::{ChunkRef, Error, Result};
+use shoal_types::{ChunkRef, Error, Result, wire};
 
 use super::measure::Measure;
 use crate::Value;
@@ -48,13 +48,12 @@ impl StoredValue {
         let mut values = Vec::with_capacity(count.min(bytes.len()));
         let mut measure = Measure::default();
         for _ in 0..count {
-            let (value, rest) = postcard::take_from_bytes::<T>(bytes).map_err(|error| match error {
-                // This names the attributes of serde that the format does not support.
-                postcard::Error::WontImplement => {
-                    crate::encoding::decode::<T>(bytes).err().unwrap_or_else(|| self.changed_type::<T>())
-                }
-                _ => self.changed_type::<T>(),
-            })?;
+            let (value, rest) =
+                postcard::take_from_bytes::<T>(bytes).map_err(|error| match wire::needs_self_description(&error) {
+                    // This names the attributes of serde that the format does not support.
+                    true => crate::encoding::decode::<T>(bytes).err().unwrap_or_else(|| self.changed_type::<T>()),
+                    false => self.changed_type::<T>(),
+                })?;
             measure.add(&value)?;
             values.push(value);
             bytes = rest;

@@ -51,7 +51,7 @@ pub(super) async fn run(session: &Session, format: RowFormat, has_stats: bool) -
                 continue;
             }
             Some(Err(failure)) => {
-                failure.report();
+                let _ = failure.report();
                 continue;
             }
         };
@@ -70,7 +70,7 @@ pub(super) async fn run(session: &Session, format: RowFormat, has_stats: bool) -
                 // A closed pager ends only this answer.
                 Ok(()) | Err(Failure::Silent(0)) => {}
                 Err(failure) => {
-                    failure.report();
+                    let _ = failure.report();
                     tell_of_transaction(session);
                     break;
                 }

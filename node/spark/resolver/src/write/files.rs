@@ -36,7 +36,7 @@ impl Resolver<'_> {
                 )?;
                 let header = format.header(data.iter().map(|value| value.name.as_str()));
                 let name = header.unwrap_or_else(|| data[0].name.clone());
-                may_be_blank = Some(reference(&name)).filter(|_| format.dialect().is_some() && data.len() == 1);
+                may_be_blank = (format.dialect().is_some() && data.len() == 1).then(|| reference(&name));
                 columns = vec![(name, format.record(columns))];
             }
         }

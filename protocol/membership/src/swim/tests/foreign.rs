@@ -18,17 +18,17 @@ fn garbage_changes_nothing() {
 fn gossip(from: &Identity, to: &Swim, members: &[Member<Identity>]) -> Bytes {
     let message = foca::Message::Gossip;
     let header = foca::Header { src: from.clone(), src_incarnation: 0, dst: to.identity().clone(), message };
-    let mut packet = postcard::to_stdvec(&header).unwrap();
+    let mut packet = postcard::to_vec(&header).unwrap();
     packet.extend_from_slice(&u16::try_from(members.len()).unwrap().to_be_bytes());
     for member in members {
-        packet = postcard::to_extend(member, packet).unwrap();
+        postcard::to_extend(member, &mut packet).unwrap();
     }
     Packet::Swim(&packet).to_bytes()
 }
 
 /// The same, said as what was found by comparing.
 fn list(members: &[Member<Identity>]) -> Bytes {
-    let members: Vec<u8> = members.iter().flat_map(|member| postcard::to_stdvec(member).unwrap()).collect();
+    let members: Vec<u8> = members.iter().flat_map(|member| postcard::to_vec(member).unwrap()).collect();
     Packet::Members { buckets: &[0], members: &members, asks: true }.to_bytes()
 }
 

@@ -28,7 +28,7 @@ fn only_what_changes_nothing_is_old_news() {
             let changed = !swim.take_changed().is_empty();
             // The same once more is passed on once more, and changes nothing.
             if known != heard {
-                let bytes = postcard::to_stdvec(heard).unwrap();
+                let bytes = postcard::to_vec(heard).unwrap();
                 let in_packet: Member<IdentityRef<'_>> = postcard::from_bytes(&bytes).unwrap();
                 assert_eq!(changed, !updates::is_known(known, &in_packet), "{known:?} then {heard:?}");
             } else {

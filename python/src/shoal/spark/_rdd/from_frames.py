@@ -172,7 +172,7 @@ def _declared_layout(plan: Any, context: Any) -> tuple[int, bool] | None:
 
 def _runs(values: Any) -> Iterator[tuple[int, int]]:
     bounds = [0, *(np.flatnonzero(np.diff(values)) + 1).tolist(), len(values)] if len(values) else []
-    return zip(bounds, bounds[1:])
+    return itertools.pairwise(bounds)
 
 
 def _cut(batch: Any, parts: Any, positions: Any, schema: Any) -> Iterator[Block]:

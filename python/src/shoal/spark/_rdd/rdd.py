@@ -7,7 +7,7 @@ import functools
 import itertools
 import random
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from pyspark import StorageLevel
 from pyspark.errors import PySparkRuntimeError
@@ -27,14 +27,13 @@ from .statistics import Statistics
 if TYPE_CHECKING:
     from .._context import SparkContext
 
-T = TypeVar("T")
 U = TypeVar("U")
 Transform = Callable[[int, Iterator[Any]], Iterable[Any]]
 
 _ids = itertools.count()
 
 
-class RDD(Actions, Pairs, Statistics, Generic[T], metaclass=NamedAsInSpark):
+class RDD[T](Actions, Pairs, Statistics, metaclass=NamedAsInSpark):
     """A partitioned collection of Python objects. Its methods are those of PySpark's class."""
 
     #: Each partition of the source goes through these.
@@ -167,7 +166,7 @@ class RDD(Actions, Pairs, Statistics, Generic[T], metaclass=NamedAsInSpark):
             raise ValueError("Weights must be nonnegative, and their sum positive")
         seed = random.getrandbits(32) if seed is None else seed
         bounds = [0.0, *itertools.accumulate(weight / sum(weights) for weight in weights)]
-        return [self._sampled(RDDRangeSampler(low, high, seed)) for low, high in zip(bounds, bounds[1:])]
+        return [self._sampled(RDDRangeSampler(low, high, seed)) for low, high in itertools.pairwise(bounds)]
 
     def _sampled(self, sampler: Any) -> RDD[T]:
         # A sampler has state, and a task may read two of its partitions at once.
@@ -240,7 +239,7 @@ class RDD(Actions, Pairs, Statistics, Generic[T], metaclass=NamedAsInSpark):
         return self.keyBy(keyfunc).sortByKey(ascending, numPartitions).values()
 
 
-class PipelinedRDD(RDD[T]):
+class PipelinedRDD[T](RDD[T]):
     """The result of a transformation within partitions."""
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import bisect
 import functools
+import itertools
 import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -100,5 +101,5 @@ def _even_width(bounds: Sequence[Any]) -> Any:
     """Spark divides by the width of even buckets, which rounds otherwise than comparing with their bounds."""
     if not all(isinstance(bound, (int, float)) and math.isfinite(bound) for bound in bounds):
         return None
-    widths = [high - low for low, high in zip(bounds, bounds[1:])]
+    widths = [high - low for low, high in itertools.pairwise(bounds)]
     return (bounds[-1] - bounds[0]) / len(widths) if max(widths) - min(widths) < 1e-10 else None

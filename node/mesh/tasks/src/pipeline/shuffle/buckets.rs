@@ -128,7 +128,7 @@ mod tests {
         let mut direct = Buckets::new(&store, 1);
         for row in &rows {
             staged.push(0, row).unwrap();
-            direct.push_record(0, &postcard::to_stdvec(row).unwrap()).unwrap();
+            direct.push_record(0, &postcard::to_vec(row).unwrap()).unwrap();
         }
         let (runs, report) = staged.finish().unwrap();
         assert_eq!(report, direct.finish().unwrap().1);
