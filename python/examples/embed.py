@@ -1,6 +1,7 @@
 """Embed a folder of texts with a model, on peers that have none of its packages, and search the vectors.
 
 Kill it or the whole mesh at any time, and run it again: finished tasks are not computed twice.
+It needs Python 3.14, because ONNX Runtime has no build for 3.15.
 
     pip install huggingface_hub
     shoal put notes/ texts/

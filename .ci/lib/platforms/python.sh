@@ -9,8 +9,7 @@ install_python() {
   local version packages
   debian_packages wine wine64
   need_wine
-  # NumPy is held at a version that is known to run under Wine 8.
-  venv "$peer_python" --no-compile cloudpickle pyarrow 'numpy<2.2' joblib dask pytest colorama tzdata
+  venv "$peer_python" --no-compile cloudpickle pyarrow numpy joblib dask pytest colorama tzdata
   # Pickles need the same versions on both sides.
   version=$("$cache/$peer_python/bin/python" -c 'import sysconfig; print(sysconfig.get_python_version())')
   mapfile -t packages < <("$cache/$peer_python/bin/pip" freeze)
