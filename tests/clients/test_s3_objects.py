@@ -157,8 +157,10 @@ def test_what_is_not_there_is_refused_and_changes_nothing(mesh: Mesh, s3: Any, m
     for option in options:
         assert outcome(s3.put_object, Bucket=made, Key="a", **option) == "NotImplemented", option
     assert outcome(s3.put_bucket_policy, Bucket=made, Policy="{}") == "NotImplemented"
-    for method, path in [("PUT", f"/{made}/a?renameObject="), ("DELETE", f"/{made}/a?unknown=")]:
-        assert send(method, mesh.s3 + path, b"", sign(mesh, method, path, {}))[0] == 501
+    rename = {"x-amz-rename-source": f"/{made}/b"}
+    for method, query, headers in [("PUT", "renameObject", rename), ("PUT", "unknown", {}), ("DELETE", "unknown", {})]:
+        path = f"/{made}/a?{query}="
+        assert send(method, mesh.s3 + path, b"", sign(mesh, method, path, headers))[0] == 501
     assert outcome(s3.put_object, Bucket=made, Key="a//b") == "InvalidArgument"
     assert outcome(s3.get_object, Bucket=made, Key="a//b") == "NoSuchKey"
     assert outcome(s3.list_objects_v2, Bucket=".shoal") == "InvalidBucketName"
