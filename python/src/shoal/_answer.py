@@ -103,7 +103,7 @@ class Answer:
         """All rows as tuples."""
         return list(_rows_of(self.arrow().to_batches()))
 
-    def batches(self) -> Generator[pa.RecordBatch]:
+    def batches(self) -> Generator[pa.RecordBatch, None, None]:
         """The rows as they come, in batches of pyarrow. None is kept, so an answer may be larger than memory;
         asked for again, the query runs again."""
         if self._table is not None:

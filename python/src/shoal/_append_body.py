@@ -62,7 +62,7 @@ def _with_objects_as_texts(frame: Any) -> Any:
 def _fits_arrow(column: Any) -> bool:
     try:
         kind = pa.array(column, from_pandas=True).type
-    except pa.ArrowException, TypeError, ValueError, OverflowError:
+    except (pa.ArrowException, TypeError, ValueError, OverflowError):
         return False
     while pa.types.is_list(kind):
         kind = kind.value_type

@@ -176,7 +176,7 @@ def _pinned(address: str, pin: str) -> ssl.SSLContext:
     with Gateway(address, login=Login(trust=anybody)).ask("GET", "authority", seconds_max=60) as response:
         try:
             authority = ssl.PEM_cert_to_DER_cert(response.read(CERTIFICATE_BYTES_MAX).decode())
-        except OSError, ValueError:
+        except (OSError, ValueError):
             raise Error(f"the peer at {address} sends no certificate", "is it a peer of Shoal?", "bad_frame") from None
     found = hashlib.sha256(authority).hexdigest()
     if found != pin.strip().lower().removeprefix("sha256:").replace(":", ""):
@@ -201,7 +201,7 @@ def _running() -> str | None:
         gateway = str(json.loads((home / "peer.json").read_bytes())["gateway"])
         host, _, port = gateway.rpartition(":")
         socket.create_connection((host.strip("[]"), int(port)), CONNECT_SECONDS_MAX).close()
-    except OSError, ValueError, LookupError, TypeError:
+    except (OSError, ValueError, LookupError, TypeError):
         return None
     return gateway
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import inspect
 import re
+import sys
 from collections.abc import Callable, Mapping
 from types import FrameType
 from typing import Any
@@ -50,7 +52,11 @@ def visible_frames(caller: FrameType | None, query: str) -> dict[str, Any]:
     if caller is None:
         return {}
     text = query.lower()
-    seen = {**caller.f_globals, **caller.f_locals}
+    its_own = caller.f_locals
+    seen = {**caller.f_globals, **its_own}
+    if sys.version_info < (3, 13) and caller.f_code.co_flags & inspect.CO_OPTIMIZED:
+        # The function would keep this copy of its variables, and so frames that it deletes.
+        its_own.clear()
     return {name: value for name, value in seen.items() if name.lower() in text and is_frame(value)}
 
 

@@ -262,7 +262,7 @@ def _refusal(response: http.client.HTTPResponse) -> Error:
     try:
         text = response.read()
         return error_of(json.loads(text)["error"])
-    except http.client.HTTPException, OSError, ValueError, LookupError, TypeError:
+    except (http.client.HTTPException, OSError, ValueError, LookupError, TypeError):
         return Error(f"the answer was {response.status} {response.reason}", "is it a peer of Shoal?", "bad_frame")
 
 

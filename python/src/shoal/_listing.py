@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 from ._display import draw_html, draw_text
+
+_Row = TypeVar("_Row", bound="_Listed")
 
 
 class _Listed:
@@ -20,7 +22,7 @@ class _Listed:
         raise NotImplementedError
 
 
-class Listing[Row: _Listed](list[Row]):
+class Listing(list[_Row], Generic[_Row]):
     """A list that is shown as a table."""
 
     def __repr__(self) -> str:

@@ -64,7 +64,7 @@ def stored_login() -> Login | None:
         else:
             context = trusting_mesh(trust["mesh"]) if "mesh" in trust else trusting_issuers(trust["issuer"])
         return Login((first, *others), stored["key"], context)
-    except OSError, ValueError, LookupError, TypeError:
+    except (OSError, ValueError, LookupError, TypeError):
         raise Error(f"'{path}' holds no login", "remove it" if ON_WINDOWS else "remove it: shoal logout") from None
 
 

@@ -168,7 +168,7 @@ class Peers:
                 return None
             status = _ask_status(other, PROBE_SECONDS_MAX)
             is_own_mesh = (self._mesh or self._login.mesh) in (None, status["mesh"])
-        except Error, http.client.HTTPException, OSError, ValueError, LookupError, TypeError:
+        except (Error, http.client.HTTPException, OSError, ValueError, LookupError, TypeError):
             return None
         return (other.address, status) if is_own_mesh else None
 

@@ -93,7 +93,7 @@ def _annotated(function: Callable[..., Any]) -> tuple[list[inspect.Parameter], A
             return annotation
         try:
             return eval(annotation, scope)
-        except NameError, AttributeError, TypeError, SyntaxError:
+        except (NameError, AttributeError, TypeError, SyntaxError):
             return inspect.Parameter.empty
 
     for its in found.parameters.values():
@@ -141,7 +141,7 @@ def _sql_type(declared: Any, what: str, within: tuple[type, ...] = ()) -> str:
 def _fields(record: type) -> dict[str, Any]:
     try:
         hints = typing.get_type_hints(record)
-    except NameError, TypeError:
+    except (NameError, TypeError):
         return {}
     return {name: its for name, its in hints.items() if typing.get_origin(its) is not typing.ClassVar}
 

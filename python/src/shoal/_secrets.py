@@ -136,7 +136,7 @@ def _attributes_of(value: Any) -> Mapping[str, Any]:
     try:
         # A proxy would compute something for ``vars``.
         return dict(object.__getattribute__(value, "__dict__"))
-    except AttributeError, TypeError, ValueError:
+    except (AttributeError, TypeError, ValueError):
         return {}
 
 

@@ -12,11 +12,13 @@ import time
 from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import Any
+from typing import Any, TypeVar
 
 #: Waits for locks are cut into steps of this length, so that Ctrl-C ends them. On Windows it interrupts no such wait.
 #: On Unix it interrupts every wait with a timeout, but none without one once Polars has installed its signal handler.
 STEP_SECONDS = 0.2 if sys.platform == "win32" else 60.0
+
+_Result = TypeVar("_Result")
 
 
 class InterruptibleFuture(Future[Any]):
@@ -67,7 +69,7 @@ def let_ctrl_c_interrupt_waits() -> None:
         signal.siginterrupt(signal.SIGINT, True)
 
 
-def as_completed[Result](fs: Iterable[Future[Result]], timeout: float | None = None) -> Iterator[Future[Result]]:
+def as_completed(fs: Iterable[Future[_Result]], timeout: float | None = None) -> Iterator[Future[_Result]]:
     """Like :func:`concurrent.futures.as_completed`, but Ctrl-C ends the wait."""
     deadline = time.monotonic() + (float("inf") if timeout is None else timeout)
     pending = set(fs)

@@ -30,7 +30,7 @@ const OPTIONS: [(&str, &[&str], &str); 15] = [
 /// What may follow `x-amz-checksum-`.
 const CHECKSUMS: [&str; 8] = ["crc32", "crc32c", "crc64nvme", "sha1", "sha256", "algorithm", "mode", "type"];
 
-/// s3s takes a request for one of these if it knows none of its parameters. `PUT key?renameObject` would then
+/// s3s takes a request for one of these if it knows none of its parameters. `PUT key?unknown` would then
 /// replace the object by an empty one.
 const FALLBACKS: [&str; 5] = ["PutObject", "CopyObject", "DeleteObject", "CreateBucket", "DeleteBucket"];
 

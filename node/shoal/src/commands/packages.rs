@@ -120,7 +120,7 @@ async fn peer_platforms(mesh: Option<&Failover>) -> Result<String, ClientError> 
 
 async fn pin(packages: &[String], is_lasting: bool, platforms: String) -> Result<PinnedFiles, Failure> {
     let failed = |why: String| {
-        Failure::request(format!("python3 cannot pin the packages: {why}"), "this needs Python 3.14 or later, with pip")
+        Failure::request(format!("python3 cannot pin the packages: {why}"), "this needs Python 3.11 or later, with pip")
     };
     let run = async {
         // Python imports from the folder of its script, so that holds no other module.

@@ -40,7 +40,7 @@ def _open_parameters(cls: type, args: Sequence[Any], kwargs: Mapping[str, Any]) 
     """The keywords that the constructor still takes by name, and whether it may take others."""
     try:
         signature = inspect.signature(cls)
-    except TypeError, ValueError:
+    except (TypeError, ValueError):
         return set(), True
     try:
         bound = signature.bind_partial(*args, **kwargs).arguments

@@ -147,7 +147,7 @@ def _outside_classes(office: PostOffice, address: Address) -> list[str]:
     """The answer only serves a warning, so a failure is ignored. Another program may have put older code back."""
     try:
         return list(office.call_now(address, LIST_OUTSIDE_CLASSES))
-    except Error, AttributeError:
+    except (Error, AttributeError):
         return []
 
 

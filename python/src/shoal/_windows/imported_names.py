@@ -41,7 +41,7 @@ def _parse(source: str) -> ast.Module:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")
             return ast.parse(source)
-    except SyntaxError, ValueError, RecursionError:
+    except (SyntaxError, ValueError, RecursionError):
         return ast.parse("")
 
 

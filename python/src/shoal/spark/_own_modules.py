@@ -61,7 +61,7 @@ def zip_of(files: Iterable[tuple[str, str]]) -> bytes:
 def _places(name: str) -> list[str]:
     try:
         spec = importlib.util.find_spec(name)
-    except ImportError, ValueError:
+    except (ImportError, ValueError):
         return []
     places = spec.submodule_search_locations or [spec.origin or ""] if spec else []
     return [it for it in places if os.path.exists(it) and not _holds_installed(os.path.dirname(os.path.abspath(it)))]

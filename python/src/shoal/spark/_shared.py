@@ -6,17 +6,19 @@ import os
 import pickle
 import uuid
 import zlib
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 from . import _shipping
 from ._class_names import NamedAsInSpark
+
+T = TypeVar("T")
 
 #: The broadcasts that a worker keeps unpickled between tasks.
 _RECEIVED_MAX = 8
 _received: dict[str, Broadcast[Any]] = {}
 
 
-class Broadcast[T](metaclass=NamedAsInSpark):
+class Broadcast(Generic[T], metaclass=NamedAsInSpark):
     """A value that is pickled once, and unpickled once in each process that reads it."""
 
     _value: T

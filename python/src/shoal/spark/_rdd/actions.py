@@ -153,11 +153,11 @@ class Actions:
     saveAsHadoopFile = saveAsHadoopDataset = saveAsNewAPIHadoopFile = saveAsNewAPIHadoopDataset = saveAsSequenceFile
 
 
-def _head[T](count: int, items: Iterator[T]) -> Iterator[T]:
+def _head(count: int, items: Iterator[T]) -> Iterator[T]:
     return itertools.islice(items, count)
 
 
-def _reduce[T](f: Callable[[T, T], T], items: Iterator[T]) -> list[T]:
+def _reduce(f: Callable[[T, T], T], items: Iterator[T]) -> list[T]:
     return [functools.reduce(f, items, first) for first in _head(1, items)]
 
 

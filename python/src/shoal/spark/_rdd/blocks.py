@@ -34,7 +34,7 @@ def dumps(value: object) -> bytes:
     """Pickles on a peer, where the quicker pickler fails for the classes of the program's main module."""
     try:
         return pickle.dumps(value, pickle.HIGHEST_PROTOCOL)
-    except pickle.PicklingError, AttributeError, TypeError:
+    except (pickle.PicklingError, AttributeError, TypeError):
         return bytes(cloudpickle.dumps(value))
 
 

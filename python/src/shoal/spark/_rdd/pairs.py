@@ -29,7 +29,7 @@ Hash = Callable[[Any], int]
 SAMPLED_KEYS = 20
 
 
-def _same[K](key: K) -> K:
+def _same(key: K) -> K:
     return key
 
 

@@ -7,7 +7,7 @@ import functools
 import itertools
 import random
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypeVar
 
 from pyspark import StorageLevel
 from pyspark.errors import PySparkRuntimeError
@@ -27,13 +27,14 @@ from .statistics import Statistics
 if TYPE_CHECKING:
     from .._context import SparkContext
 
+T = TypeVar("T")
 U = TypeVar("U")
 Transform = Callable[[int, Iterator[Any]], Iterable[Any]]
 
 _ids = itertools.count()
 
 
-class RDD[T](Actions, Pairs, Statistics, metaclass=NamedAsInSpark):
+class RDD(Actions, Pairs, Statistics, Generic[T], metaclass=NamedAsInSpark):
     """A partitioned collection of Python objects. Its methods are those of PySpark's class."""
 
     #: Each partition of the source goes through these.
@@ -239,7 +240,7 @@ class RDD[T](Actions, Pairs, Statistics, metaclass=NamedAsInSpark):
         return self.keyBy(keyfunc).sortByKey(ascending, numPartitions).values()
 
 
-class PipelinedRDD[T](RDD[T]):
+class PipelinedRDD(RDD[T]):
     """The result of a transformation within partitions."""
 
 

@@ -8,14 +8,16 @@ from __future__ import annotations
 import io
 import pickle
 from collections.abc import Callable
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 
 from .._shared import Broadcast
 from .._shipping import Pickled, pickle_data
 from .._udf_accumulators import Accumulator
 
+F = TypeVar("F", bound=Callable[..., Any])
 
-def snapshot[F: Callable[..., Any]](function: F) -> F:
+
+def snapshot(function: F) -> F:
     """Returns what unpickles as the function. It cannot be called in the driver."""
     shared: list[object] = []
 
