@@ -148,6 +148,10 @@ def test_asyncio_gets_a_kept_value_or_why_it_is_lost(workers):
 
     keep = workers.options(keep=True)
     assert (asyncio.run(awaited(keep.submit(block, 1))) == block(1)).all()
+    # This is how the asyncio of Python 3.15 reads a future.
+    kept = keep.submit(block, 2)
+    kept.exception(PATIENCE_SECONDS)
+    assert (kept._get_snapshot()[2] == block(2)).all()
     noise = keep.submit(os.urandom, 1 << 17)
     workers.submit(len, noise).result(PATIENCE_SECONDS)
     noise._hold.lose(noise._hold.place)

@@ -198,13 +198,6 @@ class KeptCall(Call):
 
         super().add_done_callback(tell if getattr(fn, "__module__", None) == "asyncio.futures" else fn)
 
-    def _get_snapshot(self) -> tuple[bool, bool, Any, BaseException | None]:
-        """From Python 3.15 on, asyncio reads the outcome here instead of calling ``result()``."""
-        if not self.done() or self.cancelled():
-            return self.done(), self.cancelled(), None, None
-        error = self.exception()
-        return True, False, self.result() if error is None else None, error
-
     def _result_as_returned(self) -> Any:
         value = super().result()
         return value.fetch() if isinstance(value, Hold) else super()._result_as_returned()

@@ -36,6 +36,13 @@ class InterruptibleFuture(Future[Any]):
         self._wait_in_steps(timeout)
         return super().exception(0)
 
+    def _get_snapshot(self) -> tuple[bool, bool, Any, BaseException | None]:
+        """From Python 3.15 on, asyncio reads the outcome here instead of calling the methods that subclasses extend."""
+        if not self.done() or self.cancelled():
+            return self.done(), self.cancelled(), None, None
+        error = self.exception()
+        return True, False, self.result() if error is None else None, error
+
     def __await__(self) -> Generator[Any, None, Any]:
         """Waits without blocking the event loop. Cancelling the waiting task cancels the future."""
         import asyncio
