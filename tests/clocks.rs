@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
@@ -14,15 +15,7 @@ const SKEWED_CLOCK: &str = include_str!("skewed_clock.c");
 #[test]
 fn tables_and_streams_lose_nothing_to_a_clock_that_starts_ahead_and_then_jumps_back() {
     let mut mesh = Mesh::of(2);
-    let source = mesh.file("clock.c", SKEWED_CLOCK.as_bytes());
-    let library = mesh.path("libclock.so");
-    assert!(Command::new("cc").args(["-shared", "-fPIC", "-o", &library, &source]).status().unwrap().success());
-    let link = mesh.path("skew");
-    set_skew(&link, 400);
-    let join = mesh.peers[0].address.clone();
-    let environment = [("LD_PRELOAD", library.as_str()), ("SKEW_LINK", link.as_str())];
-    mesh.peers.push(Peer::start_among(mesh.dir.path(), "sick", SECRET, &["--join", &join], &environment));
-    mesh.settle();
+    let link = add_skewed_member(&mut mesh, 400);
     let healthy = &mesh.peers[0];
     let sick = &mesh.peers[2];
 
@@ -32,6 +25,15 @@ fn tables_and_streams_lose_nothing_to_a_clock_that_starts_ahead_and_then_jumps_b
 
     let findings = String::from_utf8(healthy.shoal(&["doctor"]).stdout).unwrap();
     assert!(findings.contains("the clock of sick is"), "{findings}");
+}
+
+#[test]
+fn a_member_whose_clock_says_1970_takes_part() {
+    let mut mesh = Mesh::of(2);
+    let days = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() / 86_400;
+    add_skewed_member(&mut mesh, -i32::try_from(days).unwrap());
+    mesh.peers[2].ok(&["put", &mesh.file("content", b"written"), "b/x"]);
+    assert_eq!(mesh.peers[0].ok(&["cat", "b/x"]), "written");
 }
 
 /// The runtime has a lint for this. The engine's exceptions store no time.
@@ -102,6 +104,20 @@ fn check_nothing_expires(schema: &str, writer: &Peer, cleaner: &Peer) {
     let append = ["append", &format!("{schema}/s")];
     said(&append, run(&writer.gateway, &append, Some(row.as_bytes())));
     assert_eq!(sql(cleaner, "SELECT count(*) FROM @.s WHERE _at > t - INTERVAL '1 day'"), "1");
+}
+
+/// Adds the member `sick`, whose clock is `days` ahead. Returns the link that sets them.
+fn add_skewed_member(mesh: &mut Mesh, days: i32) -> String {
+    let source = mesh.file("clock.c", SKEWED_CLOCK.as_bytes());
+    let library = mesh.path("libclock.so");
+    assert!(Command::new("cc").args(["-shared", "-fPIC", "-o", &library, &source]).status().unwrap().success());
+    let link = mesh.path("skew");
+    set_skew(&link, days);
+    let join = mesh.peers[0].address.clone();
+    let environment = [("LD_PRELOAD", library.as_str()), ("SKEW_LINK", link.as_str())];
+    mesh.peers.push(Peer::start_among(mesh.dir.path(), "sick", SECRET, &["--join", &join], &environment));
+    mesh.settle();
+    link
 }
 
 fn set_skew(link: &str, days: i32) {

@@ -16,7 +16,9 @@ fn the_survivor_of_two_goes_on_when_it_is_told_to_and_the_other_stays_out() {
     wait("the death to be known", || survivor.shoal(&["recover", "--dry-run"]).status.success().then_some(()));
     let asked = survivor.fails(2, &["recover"]);
     assert!(asked.contains("given up:   peer-2") && asked.contains("--yes"), "{asked}");
-    assert!(survivor.status().unwrap()["notices"].to_string().contains("shoal recover"));
+    // A member that has been away for seconds may be restarting, or only busy.
+    let notices = survivor.status().unwrap()["notices"].to_string();
+    assert!(notices.contains("troubleshooting.md#no-quorum") && !notices.contains("shoal recover"), "{notices}");
 
     let report = survivor.json(&["recover", "--lost", "peer-2", "--yes", "--json"]);
     assert!(report["recovered"] == true && report["objects"] == 1 && report["damaged"] == 0, "{report}");

@@ -1,5 +1,7 @@
 //! What goes wrong with disks, and what a user sees of it.
 
+mod damage;
+mod erasure;
 #[cfg(target_os = "linux")]
 mod sick;
 

@@ -33,6 +33,7 @@ mod disks;
 mod docs;
 mod durability;
 mod embedded;
+mod erasure;
 mod faces;
 mod fallback;
 mod features;

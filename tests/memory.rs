@@ -1,5 +1,8 @@
 //! Queries and uploads that are too large for a peer do not end the peer.
 
+#[cfg(feature = "postgres")]
+mod slow_clients;
+
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::process::Stdio;

@@ -65,6 +65,29 @@ fn a_clone_of_a_member_is_refused_until_it_takes_an_identity_of_its_own() {
 }
 
 #[test]
+fn members_know_the_original_by_its_own_address_after_a_clone_was_refused() {
+    let mut mesh = Mesh::of(3);
+    let clone = mesh.dir.path().join("clone");
+    mesh.peers[2].terminate();
+    copy(&mesh.peers[2].dir, &clone);
+    mesh.restart(2);
+    mesh.settle();
+    for round in 0..4 {
+        mesh.peers[2].ok(&["put", &mesh.file("content", b"promised"), &format!("b/{round}")]);
+        std::thread::sleep(std::time::Duration::from_millis(700));
+    }
+    await_refusal(&mesh, &Detached(&clone), "is a copy or was rolled back");
+
+    let original = &mesh.peers[2];
+    let is_original = |member: &serde_json::Value| {
+        member["name"] == "peer-3" && member["state"] == "alive" && member.to_string().contains(&original.address)
+    };
+    for peer in &mesh.peers[..2] {
+        wait("the original's address", || peer.status()?["members"].as_array()?.iter().any(is_original).then_some(()));
+    }
+}
+
+#[test]
 fn guests_from_one_image_are_several_guests() {
     let mesh = Mesh::of(1);
     let guest = |name| Peer::start(mesh.dir.path(), name, SECRET, &["--guest", "--join", &mesh.peers[0].address]);

@@ -41,6 +41,8 @@ class FragileMesh:
                 mesh.asked.append(self.connection.getsockname()[1])
                 mesh.paths.append(self.path)
 
+            do_PUT = do_POST
+
             def log_message(self, *_: Any) -> None:
                 pass
 
@@ -70,6 +72,19 @@ def test_a_call_is_given_up_after_two_peers(fragile: FragileMesh) -> None:
     with pytest.raises(shoal.Error, match="two peers"):
         shoal.connect(fragile.gateways[0]).submit(abs, 1).result(PATIENCE_SECONDS)
     assert len(fragile.asked) == 2
+
+
+def test_an_append_is_given_up_after_two_peers(fragile: FragileMesh) -> None:
+    with pytest.raises(shoal.Error, match="two peers"):
+        shoal.connect(fragile.gateways[0]).append("live.s", [{"n": 1}])
+    assert len(fragile.asked) == 2
+
+
+def test_a_put_of_the_command_is_given_up_after_two_peers(fragile: FragileMesh, folder: Path) -> None:
+    (folder / "a.txt").write_text("a")
+    line = [command(), "put", str(folder / "a.txt"), "b/a.txt", "--peer", fragile.gateways[0]]
+    ended = subprocess.run(line, capture_output=True, text=True, check=False)
+    assert (ended.returncode, len(set(fragile.asked))) == (3, 2) and "two peers" in ended.stderr, ended.stderr
 
 
 INSERT = "WITH a AS (SELECT 1) INSERT INTO t FROM a"

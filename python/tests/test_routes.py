@@ -151,6 +151,8 @@ ROWS = [
     Row("POST /v1/keys", ADMIN, body={"name": "made"}, status=201),
     Row("POST /v1/keys/{name}/adopt", ADMIN, "/v1/keys/made/adopt", {"from": "plain"}),
     Row("DELETE /v1/keys/{name}", ADMIN, "/v1/keys/made", status=204),
+    # It comes last, since it removes the jobs that other rows ask for.
+    Row("DELETE /v1/job-records", ADMIN),
 ]
 
 

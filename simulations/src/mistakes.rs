@@ -16,7 +16,7 @@ use crate::random::Random;
 use crate::scenario::{Scenario, Span};
 use crate::world::World;
 
-const REGISTER_FILES: [&str; 3] = ["registers.redb", "registers.0.log", "registers.1.log"];
+const REGISTER_FILES: [&str; 4] = ["registers.redb", "registers.0.log", "registers.1.log", "registers.end"];
 
 /// How long an operator takes to see that a peer is refused.
 const NOTICED_AFTER: Duration = Duration::from_secs(8);

@@ -1,8 +1,11 @@
 //! Scripts that the mesh runs without their client.
 
+use std::process::Command;
+
 use serde_json::json;
 
 use super::{CREATE, ROWS, rows, wait_for_table};
+use crate::http::ask;
 use crate::mesh::{Mesh, Peer, wait};
 
 fn detach(peer: &Peer, script: &str) -> String {
@@ -45,4 +48,21 @@ fn a_script_that_fails_or_is_cancelled_stops_and_leaves_its_transaction_undone()
     let state = || peer.json(&["job", "show", &statement, "--json"])["state"].clone();
     wait("the statement to be cancelled", || (state() == "cancelled").then_some(()));
     assert_eq!(rows(peer, ROWS), json!([[1]]));
+}
+
+#[test]
+fn a_script_whose_coordinator_freezes_in_its_commit_is_committed_behind_another_writer() {
+    let mesh = Mesh::of(3);
+    let each = |statement: &str| String::from_iter((0..6).map(|n| statement.replace('#', &n.to_string())));
+    mesh.peers[0].ok(&["sql", &each("CREATE TABLE shop.t# (n BIGINT);")]);
+    let id = detach(&mesh.peers[2], &format!("BEGIN; {} COMMIT", each("INSERT INTO shop.t# VALUES (1);")));
+    let intent = "/v1/objects/shop/t0/_delta_log/00000000000000000001.json";
+    // Without a pause, so that the commit is still under way.
+    assert!((0..100_000).any(|_| ask(&mesh.peers[0].gateway, "GET", intent, &[], b"").status == 200));
+    assert!(Command::new("kill").args(["-STOP", &mesh.peers[2].pid().to_string()]).status().unwrap().success());
+
+    mesh.peers[0].ok(&["sql", "INSERT INTO shop.t0 VALUES (2)"]);
+    mesh.peers[0].ok(&["job", "result", &id]);
+    assert_eq!(rows(&mesh.peers[1], "SELECT n FROM shop.t0 ORDER BY n"), json!([[1], [2]]));
+    assert_eq!(rows(&mesh.peers[1], "SELECT n FROM shop.t5"), json!([[1]]));
 }

@@ -20,7 +20,9 @@ mod frames;
 mod job;
 mod log;
 mod memory;
+mod mutate;
 mod register;
+mod runner;
 mod script;
 mod swim;
 #[cfg(test)]
@@ -28,6 +30,8 @@ mod tests;
 mod text;
 
 use shoal_net::fuzzing as net;
+
+pub use self::runner::InputKind;
 
 /// Something that decodes.
 pub struct Target {

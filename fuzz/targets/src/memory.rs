@@ -3,6 +3,7 @@
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Bytes of memory per byte decoded: the dearest is an event of a job, which
 /// takes three bytes on the wire and 160 in a vector that doubles as it grows.
@@ -12,7 +13,12 @@ const PER_BYTE: usize = 256;
 /// megabyte on the word of its length.
 const BESIDES: usize = 4 << 20;
 
-/// The system's allocator, which counts what this thread holds.
+/// The memory cap. An allocation that would take the process beyond it fails, which ends the process.
+const PROCESS_BYTES_MAX: usize = 1 << 30;
+
+static PROCESS_BYTES: AtomicUsize = AtomicUsize::new(0);
+
+/// The system's allocator, which counts what this thread and the whole process hold.
 struct Counting;
 
 #[global_allocator]
@@ -39,12 +45,17 @@ fn give(bytes: usize) {
 // SAFETY: the system's allocator does all of it.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if PROCESS_BYTES.fetch_add(layout.size(), Ordering::Relaxed).saturating_add(layout.size()) > PROCESS_BYTES_MAX {
+            PROCESS_BYTES.fetch_sub(layout.size(), Ordering::Relaxed);
+            return std::ptr::null_mut();
+        }
         take(layout.size());
         // SAFETY: as promised to us.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
+        PROCESS_BYTES.fetch_sub(layout.size(), Ordering::Relaxed);
         give(layout.size());
         // SAFETY: as promised to us.
         unsafe { System.dealloc(pointer, layout) }

@@ -1,34 +1,10 @@
-mod mutate;
-
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-
-use self::mutate::{Random, mutated};
-use crate::{TARGETS, Target};
+use crate::{InputKind, TARGETS, Target};
 
 /// How many mutated seeds each target meets: seconds, all together.
 const INPUTS: u64 = 3_000;
 
-/// The bytes that a target did not stand are printed: put them among its
-/// seeds, or give them to `cargo fuzz run`.
-fn check(target: &Target, bytes: &[u8]) {
-    if let Err(panic) = catch_unwind(AssertUnwindSafe(|| (target.run)(bytes))) {
-        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        eprintln!("{} does not stand {} bytes: {hex}", target.name, bytes.len());
-        resume_unwind(panic);
-    }
-}
-
 fn short_run(name: &str) {
-    let target = TARGETS.iter().find(|target| target.name == name).unwrap();
-    let seeds = (target.seeds)();
-    assert!(!seeds.is_empty());
-    check(target, &[]);
-    for seed in &seeds {
-        check(target, seed);
-    }
-    for n in 0..INPUTS {
-        check(target, &mutated(&seeds, &mut Random(n)));
-    }
+    TARGETS.iter().find(|target| target.name == name).unwrap().fuzz(InputKind::Bytes, INPUTS);
 }
 
 macro_rules! short_runs {

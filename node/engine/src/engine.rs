@@ -2,6 +2,7 @@
 
 mod compute;
 mod live_compute;
+mod planning_threads;
 pub(crate) mod time_slices;
 pub(crate) mod version;
 
@@ -15,24 +16,25 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::execution::cache::default_cache::DefaultCache;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
+use shoal_arrow::cancellation::{Cancellation, cancel_spawned_tasks, cancellable};
 use shoal_database::DatabaseAccess;
 use shoal_exec::exchange::{OutputSelection, SpillDir, TaskOutputs, is_quick_to_serve, output_frames};
-use shoal_exec::operators::Cancellation;
 use shoal_ports::{FrameStream, RemoteStores};
 use shoal_sql::STACK_BYTES;
 use shoal_tables::chunker::SpoolDir;
 use shoal_tables::parquet_scan::ColumnCache;
 use shoal_tables::table::SchemaCorrections;
 use shoal_types::{Error, FragmentId, OutputId, PeerId, Result, wire};
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinError, JoinHandle};
 
+use self::planning_threads::PlanningThreads;
 use self::time_slices::in_time_slices;
 use self::version::version;
 use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds};
-use crate::planner::{Fragment, PlanCache, Planner, SessionPool, cancellable};
+use crate::planner::{Fragment, PlanCache, Planner, SessionPool};
 use crate::session::{functions, settings};
 use crate::task::{BuildSides, MemoryBudget, PerStage, WorkerContext};
 
@@ -45,7 +47,7 @@ const CACHED_FRAGMENT_BYTES_MAX: usize = 8 << 20;
 /// The query engine of one peer.
 ///
 /// Tasks and planning run on the engine's own threads, so the peer's other work never waits behind a query. Separate
-/// threads send outputs, so readers do not wait behind tasks either.
+/// threads plan statements and send outputs, so tasks do not wait behind planning, nor readers behind tasks.
 pub struct Engine {
     peer: PeerId,
     worker: Arc<WorkerContext>,
@@ -57,6 +59,7 @@ pub struct Engine {
 struct Threads {
     tasks: Runtime,
     outputs: Runtime,
+    planning: PlanningThreads,
 }
 
 impl Engine {
@@ -91,13 +94,22 @@ impl Engine {
         let made = SpillDir::new(operators.clone(), peer);
         made.map_err(|error| disk(format!("making {}: {error}", operators.display())))?;
         let allowance = shoal_arrow::allowance::Allowance::of(config.working_memory_bytes, config.threads);
-        let runtime = |name: &str| {
-            let mut builder = tokio::runtime::Builder::new_multi_thread();
-            builder.thread_stack_size(STACK_BYTES).on_thread_start(move || allowance.apply_to_this_thread());
-            let built = builder.worker_threads(config.threads.max(1)).thread_name(name).enable_all().build();
-            built.map_err(|error| Error::NotReady { peer, why: format!("no threads for the engine: {error}") })
+        let named = |mut builder: Builder, name: &str| {
+            builder.thread_name(name).thread_stack_size(STACK_BYTES);
+            builder.on_thread_start(move || allowance.apply_to_this_thread());
+            builder
         };
-        let threads = Threads { tasks: runtime("shoal-engine")?, outputs: runtime("shoal-outputs")? };
+        let no_threads =
+            |error: std::io::Error| Error::NotReady { peer, why: format!("no threads for the engine: {error}") };
+        let runtime = |name: &str| {
+            let mut builder = named(Builder::new_multi_thread(), name);
+            builder.worker_threads(config.threads.max(1)).enable_all().build().map_err(no_threads)
+        };
+        let tasks = runtime("shoal-engine")?;
+        let planning =
+            PlanningThreads::new(named(Builder::new_current_thread(), "shoal-planner"), tasks.handle().clone());
+        let threads = Threads { tasks, outputs: runtime("shoal-outputs")?, planning: planning.map_err(no_threads)? };
+        cancel_spawned_tasks();
 
         let footers: Arc<FileMetadataCache> =
             Arc::new(DefaultCache::new(config.footer_cache_bytes).with_name("footers"));
@@ -211,34 +223,45 @@ impl Engine {
         Ok(stream::poll_fn(move |cx| arrived.poll_recv(cx)).boxed())
     }
 
-    /// Runs `work` on the engine's threads. Dropping the returned future aborts it, at an await or an optimizer rule.
+    /// Runs `work` on the engine's threads. Dropping the returned future aborts it, at an await or at a check for
+    /// cancellation.
     fn spawn<T: Send + 'static>(
         &self,
         work: impl Future<Output = Result<T>> + Send + 'static,
     ) -> BoxFuture<'static, Result<T>> {
-        let Some(threads) = &self.threads else {
-            let error = Error::NotReady { peer: self.peer, why: "the engine stops".into() };
-            return futures::future::ready(Err(error)).boxed();
-        };
+        let Some(threads) = &self.threads else { return self.stopping() };
         let cancellation = Cancellation::default();
         let dropped = cancellation.cancel_on_drop();
-        let mut running = AbortOnDrop(threads.tasks.spawn(in_time_slices(Box::pin(cancellable(cancellation, work)))));
+        let mut running = AbortOnDrop(threads.tasks.spawn(in_time_slices(cancellable(cancellation, Box::pin(work)))));
         async move {
             let _dropped = dropped;
-            match (&mut running.0).await {
-                Ok(result) => result,
-                Err(error) if error.is_panic() => Err(Error::bug(format!("the engine panicked: {error}"))),
-                Err(_) => Err(Error::Cancelled),
-            }
+            (&mut running.0).await.unwrap_or_else(|error| Err(join_error(&error)))
         }
         .boxed()
     }
+
+    /// Like [`Self::spawn`], for work that plans a statement.
+    fn spawn_planning<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> BoxFuture<'static, Result<T>> {
+        self.threads.as_ref().map_or_else(|| self.stopping(), |threads| threads.planning.spawn(work))
+    }
+
+    fn stopping<T: Send + 'static>(&self) -> BoxFuture<'static, Result<T>> {
+        futures::future::ready(Err(Error::NotReady { peer: self.peer, why: "the engine stops".into() })).boxed()
+    }
+}
+
+fn join_error(error: &JoinError) -> Error {
+    if error.is_panic() { Error::bug(format!("the engine panicked: {error}")) } else { Error::Cancelled }
 }
 
 impl Drop for Engine {
     fn drop(&mut self) {
         // Tasks end at their next await. Do not wait for them: this may be a thread of another runtime.
         if let Some(threads) = self.threads.take() {
+            threads.planning.stop();
             threads.tasks.shutdown_background();
             threads.outputs.shutdown_background();
         }
@@ -246,7 +269,7 @@ impl Drop for Engine {
 }
 
 /// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
-const PLANS: u32 = 29;
+const PLANS: u32 = 30;
 
 struct AbortOnDrop<T>(JoinHandle<T>);
 

@@ -12,6 +12,7 @@
 mod exact_arithmetic;
 mod functions;
 mod iceberg_options;
+mod merge_clause;
 mod outer_references;
 mod registry;
 mod sql;

@@ -8,7 +8,6 @@ use crate::planner::{Fragment, FragmentBody, SingleTaskFragment, Sink};
 
 pub use crate::engine::time_slices::{in_time_slices, next_budget};
 pub use crate::engine::version::version_with_hasher;
-pub use crate::planner::cancellable_rules::cancellable;
 pub use crate::planner::codec::decimal_constants::with_scaled_constant;
 pub use crate::planner::partition_counts::{query_partitions, shuffle_partitions};
 pub use crate::planner::program::input::{LINE_BYTES_MAX, argument, folder_of, names_below};

@@ -87,6 +87,7 @@ pub use shoal_database::{
 };
 pub use shoal_delta::{BatchLimit, DeltaPosition, DeltaSlice, RemovalPolicy};
 pub use shoal_exec::programs::{Pipe, PipeMode};
+pub use shoal_optimizer::with_typing_barriers;
 pub use shoal_sql::{
     Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableVersion, TableWrite, is_database_url,
     is_ended, statements,

@@ -15,7 +15,7 @@ mod arrange;
 mod assign_partitions;
 mod balancing;
 mod broadcast_small_sides;
-pub(crate) mod cancellable_rules;
+mod cancellable_rules;
 pub(crate) mod codec;
 mod constant_job;
 mod context;
@@ -76,6 +76,7 @@ use std::sync::Arc;
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::{Distinct, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_arrow::error::planning_error;
 use shoal_arrow::walk::Walk;
 use shoal_ports::Planning;
@@ -86,7 +87,7 @@ use shoal_types::{Error, FragmentId, JobPlan, ProgramNeeds, Result};
 pub use arrange::Arrangement;
 pub(crate) use arrange::has_fixed_partitions;
 pub(crate) use balancing::{BalancedInput, Balancing};
-pub(crate) use cancellable_rules::{CancellableRule, cancellable, check_cancelled};
+pub(crate) use cancellable_rules::{CancellablePlanner, CancellableRule};
 pub(crate) use codec::{ShoalCodec, decode_plan};
 pub(crate) use context::PlannedJob;
 pub(crate) use delta_table::FileSelection;
@@ -198,7 +199,6 @@ impl Planner {
     ) -> Result<PlannedJob, Fallback> {
         let source = ByteSource::Planning(Arc::clone(planning));
         let (mut state, store, logical) = self.logical_plan(query, source, None).await?;
-        check_cancelled()?;
         *pipes = pipe::needs_of_pipes(&logical).map_err(planning_error)?;
         let has_pipes = !pipes.is_empty();
         if has_pipes {
@@ -282,7 +282,7 @@ impl PlanningContext<'_> {
             drafts.iter().any(|it| it.plan.exists(|node| Ok(node.is::<arrange::ArrangeExec>())).unwrap_or(false));
         let (mut distinct, mut displays) = (ReusedStages::default(), Vec::with_capacity(drafts.len()));
         for (at, draft) in drafts.into_iter().enumerate() {
-            check_cancelled()?;
+            check_cancelled().map_err(planning_error)?;
             let draft = distinct.redirect_inputs(draft)?;
             if distinct.add(fragment::stage_plan(&draft, self, at == last, has_arrangements, may_be_reused)?)
                 && self.has_displays

@@ -27,7 +27,7 @@ use shoal_tables::snapshot::STORE_URL;
 
 use crate::config::EngineConfig;
 use crate::front_end::text_cast_functions;
-use crate::planner::{CancellableRule, PipePlanner};
+use crate::planner::{CancellablePlanner, CancellableRule, PipePlanner};
 use crate::task::TaskMemory;
 use crate::writer::{assign_function, single_match_function, stored_function, z_order_function};
 
@@ -142,6 +142,8 @@ pub fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     shoal_optimizer::SortUnions::insert(&mut rules);
     let mut logical_rules = Optimizer::new().rules;
     shoal_optimizer::BoundedInlining::replace(&mut logical_rules);
+    shoal_optimizer::BoundedMerging::replace(&mut logical_rules);
+    logical_rules.insert(0, Arc::new(shoal_optimizer::BoundNestedExpressions));
     JoinOrder::insert(&mut logical_rules);
     shoal_optimizer::CorrectDependencies::insert(&mut logical_rules);
     logical_rules.push(Arc::new(shoal_optimizer::ReshapeLongConditions));
@@ -149,7 +151,7 @@ pub fn planning_state(env: Arc<RuntimeEnv>) -> SessionState {
     let mut state = SessionStateBuilder::new()
         .with_config(settings())
         .with_runtime_env(env)
-        .with_expr_planners(vec![Arc::new(shoal_optimizer::FieldAccessPlanner)])
+        .with_expr_planners(vec![Arc::new(CancellablePlanner), Arc::new(shoal_optimizer::FieldAccessPlanner)])
         .with_relation_planners(vec![Arc::new(shoal_optimizer::CorrectDependencies)])
         .with_default_features()
         .with_analyzer_rule(Arc::new(shoal_optimizer::CheckConstantOverflow))

@@ -32,12 +32,13 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::prelude::SessionConfig;
 use futures::stream::{BoxStream, StreamExt};
 use shoal_arrow::bloom::{BloomFilter, RuntimeFilter};
+use shoal_arrow::cancellation::Cancellation;
 use shoal_arrow::error::execution_error;
 use shoal_arrow::fingerprint::Fingerprinter;
 use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{BucketWriter, Fetcher, Gatherer, InputPortion, SpillDir, TaskInputs, TaskOutputs};
 use shoal_exec::operators::{
-    Cancellation, Partitioner, plain_batches, plain_schema, with_bounded_unnests, with_cancellation, with_coded_inputs,
+    Partitioner, plain_batches, plain_schema, with_bounded_unnests, with_cancellation, with_coded_inputs,
     with_grace_joins, with_guarded_windows, with_hash_aggregates, with_shared_tables, with_stable_sorts,
 };
 use shoal_exec::programs::{PipeExec, ProgramExec, ProgramRunner};

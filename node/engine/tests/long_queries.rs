@@ -1,5 +1,7 @@
 //! Queries as programs generate them: long and deep.
 
+mod growth;
+
 use super::mesh::Mesh;
 
 fn joined(count: usize, separator: &str, each: impl Fn(usize) -> String) -> String {

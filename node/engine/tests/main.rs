@@ -21,6 +21,7 @@ mod long_queries;
 mod memory;
 mod mesh;
 mod nan_bits;
+mod nesting;
 mod optimizer_rules;
 mod parquet;
 mod pivots;

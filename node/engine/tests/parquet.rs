@@ -69,6 +69,18 @@ async fn nan_is_the_greatest_whatever_the_statistics_say() {
     assert_eq!(answer(&mesh, "SELECT x FROM 't/a.parquet' ORDER BY id").await, "NaN 1.0 2.0 3.0 1.0 NaN");
 }
 
+/// Such a peer loads the footer in a task, and must not skip pages by the bounds in their index either.
+#[tokio::test]
+async fn nan_is_the_greatest_at_peers_that_have_not_planned_the_query() {
+    let mesh = Mesh::with(3, |config| EngineConfig { scan_bytes_target: 1, ..config });
+    for name in 0..6 {
+        let values = Arc::new(Float64Array::from(vec![f64::NAN, 1.0, 2.0, 3.0, 1.0, f64::NAN]));
+        let nested = StructArray::try_from(vec![("id", ints([1, 2, 3, 4, 5, 6]))]).unwrap();
+        mesh.put(&format!("t/{name}.parquet"), file(vec![("x", values), ("s", Arc::new(nested))]));
+    }
+    assert_eq!(answer(&mesh, "SELECT sum(s.id) FROM 't/*.parquet' WHERE x > 2").await, "66");
+}
+
 #[tokio::test]
 async fn nested_fields_that_some_files_lack_are_null() {
     let nested = |fields: Vec<(&str, ArrayRef)>| -> ArrayRef {

@@ -4,9 +4,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
+use axum::response::IntoResponse;
 use shoal_listener::{Limits, LoopbackAccess, Tls};
 use shoal_runtime::Peer;
 
+use crate::reply::ErrorReply;
 use crate::requests::RequestMeters;
 use crate::{LocalAccess, routes};
 
@@ -61,6 +63,10 @@ impl Api {
     /// The bounds for that listener. While there is room a body may pause for any time, as in
     /// `tail -f log | shoal put` or `shoal cat | less`.
     pub fn limits() -> Limits {
-        Limits { stall_max: Duration::MAX, ..Limits::default() }
+        Limits {
+            stall_max: Duration::MAX,
+            refusal: |error| ErrorReply::from(error).into_response(),
+            ..Limits::default()
+        }
     }
 }

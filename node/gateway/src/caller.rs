@@ -21,6 +21,9 @@ const PEER_AGENT: &str = "shoal/";
 /// Who may ask as the owner may also ask with the lesser rights of a key, by its access key id. A job's process does.
 const ON_BEHALF: &str = "as:";
 
+/// The routes that tell how a peer is. They answer at once, also while it looks for its mesh.
+const REPORTS: [&str; 3] = ["/v1/status", "/v1/loops", "/metrics"];
+
 const SEND_A_KEY: &str = "use one by: shoal login URL, by SHOAL_KEY, or by the header 'Authorization: Bearer KEY'; \
                           the peer's owner makes one with: shoal key new NAME";
 
@@ -45,6 +48,9 @@ pub(crate) async fn identify(
     let (mut parts, body) = request.into_parts();
     if is_public(&parts.method, parts.uri.path()) {
         return Ok(next.run(Request::from_parts(parts, body)).await);
+    }
+    if !REPORTS.contains(&parts.uri.path()) {
+        peer.await_mesh().await;
     }
     let connection = parts.extensions.get::<Connection>();
     let peer = match bearer(&parts.headers) {

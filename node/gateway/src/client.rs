@@ -43,7 +43,9 @@ pub use streams::Tail;
 
 use crate::job_options::{with_options, with_terms};
 use crate::routes::SqlRequest;
-use crate::view::{ExaminationView, JobDetailsView, JobView, LinkView, ListedJobView, LogView, StatusView, UsageView};
+use crate::view::{
+    ExaminationView, JobDetailsView, JobView, LinkView, ListedJobView, LogView, RemovedJobsView, StatusView, UsageView,
+};
 
 pub(crate) type Result<T> = std::result::Result<T, ClientError>;
 
@@ -190,6 +192,12 @@ impl Client {
     pub async fn remove_job(&self, id: &str) -> Result<()> {
         let request = self.request(Method::DELETE, self.url(&["jobs", id, "record"])).timeout(ANSWER_TIME_MAX);
         self.send(request).await.map(drop)
+    }
+
+    /// Removes all jobs that have ended. It takes as long as the history is, so it has no time limit.
+    pub async fn remove_all_jobs(&self) -> Result<RemovedJobsView> {
+        let response = self.send(self.request(Method::DELETE, self.url(&["job-records"]))).await?;
+        self.parse(response).await
     }
 
     /// A client whose jobs have these terms.

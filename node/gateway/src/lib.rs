@@ -33,6 +33,7 @@
 //!   GET    /v1/jobs/ID/report           their counters, failed items and dropped files
 //!   DELETE /v1/jobs/ID                  cancels
 //!   DELETE /v1/jobs/ID/record           removes a job that has ended, with its stored answer
+//!   DELETE /v1/job-records              removes all jobs that have ended -> {removed, left}
 //!   GET    /v1/time                     the median of the members' clocks
 //!   GET    /v1/platforms                the platform of each peer that runs programs
 //!   GET    /v1/loops                    the last success and error of each background loop

@@ -146,6 +146,7 @@ pub(crate) fn router(peer: Peer, api: Api) -> Router {
         .route("/v1/transfers", post(transfers::transfer).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/transfers/list", post(transfers::list).layer(DefaultBodyLimit::max(COPY_BYTES_MAX)))
         .route("/v1/jobs", get(jobs::list))
+        .route("/v1/job-records", delete(jobs::remove_all))
         .route("/v1/jobs/{id}", get(jobs::show).delete(jobs::cancel))
         .route("/v1/jobs/{id}/record", delete(jobs::remove))
         .route("/v1/jobs/{id}/result", get(jobs::result))

@@ -51,7 +51,7 @@ impl Gateway {
     /// # Errors
     /// The owner is recognized by a token, and its file cannot be written.
     pub fn serve(self, api: &Api, peer: Peer) -> Result<Serving> {
-        let mut router = api.router(peer);
+        let mut router = api.router(peer.clone());
         if let Some(token) = api.loopback.token() {
             let file = TokenFile::create(self.address(), token).map_err(|error| {
                 let hint = format!("name a private folder in {TOKENS_VAR}, for the peer and for its clients");
@@ -60,7 +60,7 @@ impl Gateway {
             // The file lasts as long as the router.
             router = router.layer(Extension(Arc::new(file)));
         }
-        Ok(self.listener.serve(router, Api::limits()))
+        Ok(self.listener.serve(router, Api::limits(), peer.client_budget()))
     }
 }
 

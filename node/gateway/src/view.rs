@@ -31,7 +31,7 @@ pub use examination::ExaminationView;
 pub use garbage::{GcView, MemberGcView};
 pub use health::{ConditionView, DiskView, HealthProgressView, HealthView, LastScrubView, MemberHealthView};
 pub use job::{EventView, JobStateView, JobView, TimedEvent};
-pub use job_details::{JobDetailsView, ListedJobView, WaitView};
+pub use job_details::{JobDetailsView, ListedJobView, RemovedJobsView, WaitView};
 pub use key::{AdoptionView, KeyView, NewKeyView};
 pub use limits::LimitsView;
 pub use moving::{MeshMovingView, MovingView};

@@ -145,7 +145,8 @@ impl MeshBuilder {
             };
             let (opened_dir, replicas) = (dir.clone(), self.replicas);
             let memory_bytes = self.memory_bytes.unwrap_or_else(host::memory_bytes);
-            let mut own = blocking(move || open_directory(&opened_dir, memory_bytes, replicas)).await?;
+            let joins = invite.is_some();
+            let mut own = blocking(move || open_directory(&opened_dir, memory_bytes, replicas, joins)).await?;
             let reserved = host::listening_addresses(self.listen);
             let listen = reserved.value.clone();
             let mut knows_mesh = true;
@@ -286,7 +287,7 @@ struct OpenedPeer {
 }
 
 /// Opens the identity and the store in a directory. It blocks.
-fn open_directory(dir: &Path, memory_bytes: u64, replicas: Option<u32>) -> Result<PeerStore> {
+fn open_directory(dir: &Path, memory_bytes: u64, replicas: Option<u32>, joins: bool) -> Result<PeerStore> {
     host::raise_open_files_limit();
     DataDir(dir).create()?;
     // The lock of the disk ensures that no other process is this peer.
@@ -294,7 +295,7 @@ fn open_directory(dir: &Path, memory_bytes: u64, replicas: Option<u32>) -> Resul
         Error::Invalid { .. } => error.with_hint("give each peer of a machine a MeshBuilder::dir of its own"),
         other => other,
     })?;
-    let own = PeerStore::open(dir, disk, memory_bytes)?;
+    let own = PeerStore::open(dir, disk, memory_bytes, joins)?;
     ready_layout(&*own.store, own.peer, replicas)?;
     Ok(own)
 }

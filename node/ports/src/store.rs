@@ -71,6 +71,16 @@ pub trait Store: Send + Sync {
     /// Chunks in the order of their ids, after `after`, at most `limit`.
     fn chunk_list(&self, after: Option<ChunkId>, limit: usize) -> Result<Vec<ChunkId>>;
 
+    /// The chunks of which a damaged copy was set aside, and may still be on the disk.
+    fn chunk_list_set_aside(&self) -> Result<Vec<ChunkId>> {
+        Ok(Vec::new())
+    }
+
+    /// Deletes the copies of a chunk that were set aside. A good copy stays.
+    fn chunk_delete_set_aside(&self, _id: ChunkId) -> Result<()> {
+        Ok(())
+    }
+
     /// The acceptor's state of a register.
     fn register_get(&self, key: &RegisterKey) -> Result<Option<RegisterEntry>>;
 
@@ -105,6 +115,25 @@ pub trait Store: Send + Sync {
     /// registers may wait meanwhile, so it is for a disk that is full.
     fn register_compact(&self) -> Result<()> {
         Ok(())
+    }
+
+    /// Moves all registers out of the log, so that no damage to it can lose one. Call it when the peer has stopped.
+    fn register_seal(&self) -> Result<()> {
+        Ok(())
+    }
+
+    /// Removes the replaced and deleted values of registers from all files. It copies the others, which takes time
+    /// and room in proportion to them. Other calls continue.
+    fn register_erase(&self) -> Result<()> {
+        Ok(())
+    }
+
+    /// Reads and verifies all files of the registers. Returns whether it has repaired damage.
+    ///
+    /// # Errors
+    /// If damage remains.
+    fn register_scrub(&self) -> Result<bool> {
+        Ok(false)
     }
 
     /// Registers of a span that have accepted a value, in the order of their keys, after

@@ -75,6 +75,12 @@ pub trait TableStore: Send + Sync {
     /// Removes a file, unless it is gone or has been replaced since it was found.
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>>;
 
+    /// Deletes for good what the store still keeps of removed and replaced files below `folder`: former versions, and
+    /// cached results. `is_wanted` selects files by their paths within the folder. By default a store keeps nothing.
+    fn purge(&self, _folder: &str, _is_wanted: fn(&str) -> bool) -> BoxFuture<'static, Result<()>> {
+        Box::pin(futures::future::ok(()))
+    }
+
     /// Gives its name, durably, to a file that [`TaskIo::store`](crate::TaskIo::store) took.
     fn publish(&self, job: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>>;
 }

@@ -14,6 +14,7 @@ mod transaction;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use shoal_budget::{Charge, Purpose};
 use shoal_runtime::Peer;
 use shoal_sql::Session;
 use tokio::time::Instant;
@@ -38,6 +39,10 @@ pub(crate) struct Connection {
     statements: BTreeMap<String, Arc<Prepared>>,
     /// Cursors are portals too.
     portals: BTreeMap<String, Portal>,
+    /// The memory of the statements, the portals and the session.
+    charge: Charge,
+    /// The length of the session when it was last sent with a statement.
+    session_bytes: usize,
     batch: Option<InsertBatch>,
     /// When the statement under way exceeds `statement_timeout`.
     deadline: Option<Instant>,
@@ -50,9 +55,12 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    pub(crate) fn new(wire: Wire, peer: Peer, backend: Backend) -> Self {
+    pub(crate) fn new(mut wire: Wire, peer: Peer, backend: Backend) -> Self {
         let (session, block, statements, portals, batch, deadline, reported, dropped_at_commit) = Default::default();
+        wire.charge = Some(peer.account(Purpose::Requests).empty());
         Self {
+            charge: peer.account(Purpose::Sessions).empty(),
+            session_bytes: 0,
             wire,
             peer,
             backend,
@@ -86,6 +94,7 @@ impl Connection {
             if self.block != Block::Failed {
                 self.report_settings();
             }
+            self.recount_held();
             self.wire.replies.ready(self.transaction_status());
             self.wire.flush().await?;
             let mut message = self.next_message().await?;

@@ -8,6 +8,7 @@ use shoal_runtime::Peer;
 
 use crate::backends::{BACKENDS_MAX, Backends};
 use crate::connection::Connection;
+use crate::error::{PgError, state};
 use crate::startup;
 use crate::wire::Wire;
 
@@ -18,7 +19,8 @@ const SPARE_CONNECTIONS: usize = 64;
 pub fn serve(listener: Listener, owner: Peer, access: LoopbackAccess) -> Serving {
     let backends = Arc::new(Backends::default());
     let limits = Limits { connections: BACKENDS_MAX + SPARE_CONNECTIONS, ..Limits::default() };
-    listener.serve_streams(limits, move |stream| {
+    let budget = owner.client_budget().clone();
+    listener.serve_streams(limits, &budget, move |stream| {
         serve_client(stream, owner.clone(), access.clone(), backends.clone()).boxed()
     })
 }
@@ -28,6 +30,9 @@ async fn serve_client(stream: ClientStream, owner: Peer, access: LoopbackAccess,
     let mut wire = Wire::new(stream);
     let admitted = async {
         let parameters = startup::parameters(&mut wire, &request)?;
+        if let Some(refusal) = wire.stream.connection().refusal() {
+            return Err(PgError::new(state::TOO_MANY_CONNECTIONS, refusal.to_string()).hint(refusal.hint()));
+        }
         let peer = startup::admit(&mut wire, &parameters, &owner, &access).await?;
         Ok((backends.register(peer.caller())?, peer, parameters))
     };

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::{Buf, BytesMut};
 use pgwire::messages::DecodeContext;
 pub(crate) use pgwire::messages::PgWireFrontendMessage as Message;
+use shoal_budget::Charge;
 use shoal_listener::ClientStream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
@@ -22,6 +23,9 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// How much is read or written at a time.
 pub(crate) const BUFFER_BYTES: usize = 64 << 10;
 
+/// The memory of a message, as a multiple of its length: its buffer and its decoded copy.
+const DECODED_TIMES: usize = 2;
+
 /// A message's type and length.
 const HEADER_BYTES: usize = 5;
 
@@ -31,6 +35,8 @@ const CLOSING_MAX: Duration = Duration::from_secs(2);
 pub(crate) struct Wire {
     pub stream: ClientStream,
     pub replies: Replies,
+    /// The memory of the message that is read or answered. It is set once the client has been admitted.
+    pub charge: Option<Charge>,
     input: BytesMut,
     /// The bytes of a CopyData message that are still to come.
     copy_bytes: usize,
@@ -38,11 +44,14 @@ pub(crate) struct Wire {
 
 impl Wire {
     pub(crate) fn new(stream: ClientStream) -> Self {
-        Self { stream, replies: Replies::default(), input: BytesMut::new(), copy_bytes: 0 }
+        Self { stream, replies: Replies::default(), charge: None, input: BytesMut::new(), copy_bytes: 0 }
     }
 
     /// Waits for the next message, and returns its type.
     pub(crate) async fn peek(&mut self) -> Result<u8> {
+        if self.input.is_empty() {
+            self.charge_message(0)?;
+        }
         self.fill(1).await.map(|()| if self.copy_bytes > 0 { b'd' } else { self.input[0] })
     }
 
@@ -90,7 +99,7 @@ impl Wire {
             let written = self.stream.write(&self.replies.bytes).await.ok().filter(|written| *written > 0);
             self.replies.bytes.drain(..written.ok_or_else(gone)?);
         }
-        self.replies.bytes.shrink_to(4 * BUFFER_BYTES);
+        self.replies.bytes.shrink_to(2 * BUFFER_BYTES);
         self.stream.flush().await.map_err(|_| gone())
     }
 
@@ -110,6 +119,7 @@ impl Wire {
 
     async fn frame(&mut self, bytes_max: usize) -> Result<BytesMut> {
         let length = HEADER_BYTES + self.body_length(bytes_max).await?;
+        self.charge_message(length)?;
         self.fill(length).await?;
         let frame = self.input.split_to(length);
         if length > BUFFER_BYTES {
@@ -117,6 +127,12 @@ impl Wire {
             self.input = BytesMut::from(&self.input[..]);
         }
         Ok(frame)
+    }
+
+    /// A refusal ends the connection, since the rest of the message stays unread.
+    fn charge_message(&mut self, length: usize) -> Result<()> {
+        let Some(charge) = &mut self.charge else { return Ok(()) };
+        charge.resize(DECODED_TIMES * length.saturating_sub(BUFFER_BYTES)).map_err(|error| PgError::from(error).fatal())
     }
 
     async fn body_length(&mut self, bytes_max: usize) -> Result<usize> {

@@ -28,6 +28,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ractor::{ActorCell, ActorId, ActorRef, ActorRuntime, call};
+use shoal_budget::{Account, Charge, Purpose};
 use shoal_cluster::common::actor_handle::ActorHandle;
 use shoal_cluster::common::gauge::{Gauge, Level};
 use shoal_cluster::common::lock;
@@ -39,10 +40,13 @@ use shoal_objects::gc::Gc;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
 use shoal_types::{
-    Error, FragmentId, JobDetails, JobId, JobStanding, JobSummary, KeyLabel, OutputId, PeerId, ProgramReport, Result,
+    Error, FragmentId, JobDetails, JobId, JobStanding, JobSummary, JobWork, KeyLabel, OutputId, PeerId, ProgramInput,
+    ProgramReport, Result,
 };
+use tokio::sync::Semaphore;
 
 use crate::capabilities::KnownCapabilities;
+use crate::jobs::answer::reading::READ_AHEAD_ANSWERS_MAX;
 use crate::jobs::coordinator::follower_link::FollowerHandle;
 use crate::jobs::coordinator::load::AssignedTasks;
 use crate::jobs::coordinator::queue::{JobQueue, QUEUED_JOBS_MAX};
@@ -52,7 +56,7 @@ use crate::jobs::coordinator::standby::Standbys;
 use crate::jobs::coordinator::{Coordinator, CoordinatorArgs, CoordinatorMsg};
 use crate::jobs::exchange::plan_cache::PlanCache;
 use crate::jobs::exchange::prefetch::Prefetched;
-use crate::jobs::record::{JobEnding, is_expired};
+use crate::jobs::record::{JobEnding, JobRecord, is_expired};
 use crate::jobs::submission::shipping::OwnShipment;
 use crate::jobs::submission::steps::LiveStores;
 use crate::jobs::tables::output::StoredOutputs;
@@ -75,6 +79,8 @@ struct RunningJob {
     key: Option<KeyLabel>,
     /// Set if a keeper waits for the answer of the present plan.
     claim: Option<Claim>,
+    /// The memory of a detached job's request. That of another job is charged to its connection.
+    _charge: Option<Charge>,
 }
 
 #[derive(Default)]
@@ -84,6 +90,22 @@ struct JobTable {
     running: BTreeMap<JobId, RunningJob>,
     queue: JobQueue,
     finished: VecDeque<Arc<JobEnding>>,
+}
+
+/// The bytes of a job's request that its coordinator keeps, as far as they can be many.
+fn request_bytes(record: &JobRecord) -> usize {
+    match record.work().map(Arc::as_ref) {
+        Some(JobWork::Query(query)) => query.sql.len(),
+        Some(JobWork::Source { source, query }) => source.bytes.len() + query.sql.len(),
+        Some(JobWork::Program { job, .. }) => match &job.input {
+            ProgramInput::Lines(texts) | ProgramInput::Objects(texts) | ProgramInput::Each(texts) => {
+                texts.iter().map(|text| size_of_val(text) + text.len()).sum()
+            }
+            ProgramInput::Query(sql) => sql.len(),
+            ProgramInput::Batches(bytes) => bytes.len(),
+        },
+        None => 0,
+    }
 }
 
 /// A copy for a listing, which is asked for often: events are most of a summary.
@@ -132,6 +154,7 @@ pub(crate) struct Jobs {
     foreign_tasks: AtomicU32,
     fetched_fragments: PlanCache,
     prefetched: Prefetched,
+    read_ahead_answers: Arc<Semaphore>,
     is_stopping: AtomicBool,
     numbers: AtomicU64,
     running_tasks: Level,
@@ -185,6 +208,7 @@ impl Jobs {
             inner: Mutex::default(),
             fetched_fragments: PlanCache::default(),
             prefetched: Default::default(),
+            read_ahead_answers: Arc::new(Semaphore::new(READ_AHEAD_ANSWERS_MAX)),
             standbys: Standbys::default(),
             own_shipment: OnceLock::new(),
             hosted_shipments: HostedShipments::default(),
@@ -351,13 +375,20 @@ impl Jobs {
         self.numbers.fetch_add(1, Relaxed)
     }
 
-    /// Refuses a client's job while the queue is full.
-    fn check_room(&self) -> Result<()> {
+    /// Refuses a client's job while the queue is full, or while its detached jobs hold too much memory.
+    fn check_room(&self, record: &JobRecord) -> Result<()> {
+        if record.options.is_detached {
+            self.detached_jobs_of(record).charge(request_bytes(record))?;
+        }
         let inner = lock(&self.inner);
         match inner.running.len() + inner.starting.len() < self.config.bounds.running_jobs + QUEUED_JOBS_MAX {
             true => Ok(()),
             false => Err(Error::Busy { peer: self.me, retry_after_ms: 1_000 }),
         }
+    }
+
+    fn detached_jobs_of(&self, record: &JobRecord) -> Account {
+        self.chunks.client_budget.account((&record.caller).into(), Purpose::DetachedJobs)
     }
 
     /// `None` if the job starts or runs here already.
@@ -372,11 +403,19 @@ impl Jobs {
         let (job, priority, may_wait) = (start.record.job, start.record.options.priority, start.may_wait());
         let key = start.record.key();
         let running_max = self.running_jobs_max();
+        let charge = start.record.options.is_detached.then(|| {
+            let mut charge = self.detached_jobs_of(&start.record).empty();
+            charge.force(request_bytes(&start.record));
+            charge
+        });
         // It may finish at once, and must be registered before that.
         let mut inner = lock(&self.inner);
         let (actor, _) = ActorRuntime::spawn_linked_instant(None, Coordinator, (start, submitter), supervisor)
             .map_err(|error| Error::bug(format!("a coordinator does not start: {error}")))?;
-        inner.running.insert(job, RunningJob { actor: actor.clone(), fragments: BTreeMap::new(), key, claim: None });
+        inner.running.insert(
+            job,
+            RunningJob { actor: actor.clone(), fragments: BTreeMap::new(), key, claim: None, _charge: charge },
+        );
         let has_room = inner.queue.waiting() < QUEUED_JOBS_MAX;
         if !inner.queue.try_admit(job, running_max) && may_wait && has_room {
             inner.queue.enqueue(job, priority);

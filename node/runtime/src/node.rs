@@ -3,6 +3,7 @@
 pub(crate) mod authority;
 pub(crate) mod credentials;
 pub(crate) mod disk;
+mod erasure;
 pub(crate) mod expiry;
 pub(crate) mod peer;
 pub(crate) mod request_handler;

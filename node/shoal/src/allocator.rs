@@ -40,6 +40,25 @@ pub(crate) fn set_purge_delay(memory_bytes: u64) {
     }
 }
 
+/// Turns transparent huge pages off for a peer without ample memory, unless the user has chosen.
+///
+/// The allocator asks for them, and the kernel then keeps 2 MiB resident for any block that is in use. As blocks
+/// scatter, a peer that holds 30 MiB grows to five times as much.
+#[cfg(target_os = "linux")]
+pub(crate) fn limit_huge_pages(memory_bytes: u64) {
+    use std::ffi::c_ulong;
+
+    const PR_SET_THP_DISABLE: c_int = 41;
+    unsafe extern "C" {
+        fn prctl(option: c_int, ...) -> c_int;
+    }
+    if memory_bytes < AMPLE_BYTES && std::env::var_os("MIMALLOC_ALLOW_THP").is_none() {
+        let (on, unused): (c_ulong, c_ulong) = (1, 0);
+        // SAFETY: this option takes four integers, and sets one flag of the process. A failure changes nothing.
+        unsafe { prctl(PR_SET_THP_DISABLE, on, unused, unused, unused) };
+    }
+}
+
 /// Limits the memory that an idle thread holds, unless the user has set a limit.
 ///
 /// By default a thread takes back every page in which it frees a block, and no other thread can reuse that page.

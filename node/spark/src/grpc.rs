@@ -7,12 +7,13 @@ use futures::future::{BoxFuture, Ready, ready};
 use futures::stream;
 use futures::{Stream, TryFutureExt, TryStreamExt};
 use prost::Message;
+use shoal_listener::BodyMemory;
 use shoal_types::{Error, Result};
 use tonic::server::{Grpc, StreamingService};
 use tonic::{Code, Status, Streaming};
 use tonic_prost::ProstCodec;
 
-use crate::exception::ErrorReporter;
+use crate::exception::{ErrorReporter, retry_if_cut_off};
 
 /// The largest message, as in Spark and its clients.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 128 << 20;
@@ -26,11 +27,12 @@ pub(crate) struct GrpcCall {
 type Reply = BoxFuture<'static, Response>;
 
 /// The messages that a client sends in one call.
-pub(crate) struct RequestStream<T>(Streaming<T>);
+pub(crate) struct RequestStream<T>(Streaming<T>, Option<BodyMemory>);
 
 impl<T> RequestStream<T> {
     pub(crate) async fn next(&mut self) -> Result<Option<T>> {
         self.0.message().await.map_err(|status| match status.code() {
+            _ if let Some(refusal) = self.1.as_ref().and_then(BodyMemory::refusal) => retry_if_cut_off(refusal),
             Code::OutOfRange => Error::invalid(
                 format!("the request is larger than {} MiB", MESSAGE_BYTES_MAX >> 20),
                 "put large data into a file, and read that",
@@ -83,7 +85,9 @@ impl GrpcCall {
         S: Stream<Item = Result<Out>> + Send + 'static,
     {
         let Self { request, reporter } = self;
-        let answer = move |requests| answer(RequestStream(requests)).map_err(move |error| reporter.status(error));
+        let memory = request.extensions().get::<BodyMemory>().cloned();
+        let answer =
+            move |requests| answer(RequestStream(requests, memory)).map_err(move |error| reporter.status(error));
         let mut grpc = Grpc::new(ProstCodec::<Out, In>::default())
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);

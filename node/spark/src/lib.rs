@@ -58,7 +58,16 @@ pub fn router(
 
 /// The limits for its listener. A program may compute for long between two rows of `toLocalIterator`.
 pub fn limits() -> Limits {
-    Limits { stall: Duration::from_secs(10 * 60), stall_max: Duration::from_secs(6 * 60 * 60), ..Limits::default() }
+    let refusal = |error| {
+        let reporter = exception::ErrorReporter { long_errors: Default::default(), is_jvm: false };
+        reporter.status(exception::retry_if_cut_off(error)).into_http()
+    };
+    Limits {
+        refusal,
+        stall: Duration::from_secs(10 * 60),
+        stall_max: Duration::from_secs(6 * 60 * 60),
+        ..Limits::default()
+    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -14,6 +14,7 @@ use std::time::Duration;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt};
 use prost::Message;
+use shoal_budget::{Account, Charge, FREE_BYTES, Purpose};
 use shoal_spark_plan::spark_error;
 use shoal_types::{Error, Result};
 use tokio::sync::mpsc;
@@ -27,8 +28,12 @@ use crate::messages::execute::{ExecutePlanRequest, ExecutePlanResponse};
 /// How long a client has to reattach after its connection has broken.
 const REATTACH_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The responses that are kept after they were sent, since they may be lost on the way.
+/// The responses that are kept after they were sent, since they may be lost on the way. Without memory for
+/// read-ahead, only the last one is kept.
 const SENT_BYTES_MAX: usize = 32 << 20;
+
+/// The responses that a stalled reader holds: one that is made, one in the channel, and one sent with its encoded copy.
+const HELD_RESPONSES: usize = 4;
 
 /// Up to this size an answer is kept whole, even when released. So a command that is sent again does not run again.
 const REMEMBERED_BYTES_MAX: usize = 2 << 10;
@@ -42,12 +47,15 @@ pub(crate) struct Operation {
     interrupted: CancellationToken,
     unsent: tokio::sync::Mutex<mpsc::Receiver<Response>>,
     state: Mutex<OperationState>,
+    /// The memory of the responses on their way, until the operation is released.
+    charge: Arc<Mutex<Charge>>,
 }
 
-#[derive(Default)]
 struct OperationState {
     sent: VecDeque<Response>,
     sent_bytes: usize,
+    /// The memory of `sent` without its last response.
+    sent_charge: Charge,
     /// The number of the first response in `sent`.
     first: u64,
     /// After the last response in `sent`.
@@ -67,6 +75,7 @@ pub(crate) struct Responder {
     /// What the client has from an earlier run, and how much of that this run has made.
     received: Cursor,
     skipped: Arc<Mutex<Cursor>>,
+    charge: Arc<Mutex<Charge>>,
 }
 
 /// How an operation goes on from another peer, and at one.
@@ -85,7 +94,20 @@ impl Responder {
             let may_match = skipped.responses < self.received.responses || *skipped == self.received;
             return if may_match { Ok(()) } else { Err(answer_changed()) };
         }
+        self.charge_rows(&response)?;
         self.sender.send(Ok(response)).await.map_err(|_| Error::Cancelled)
+    }
+
+    /// The first long response may be refused. An answer that has begun is not.
+    fn charge_rows(&self, response: &ExecutePlanResponse) -> Result<()> {
+        let bytes = response.arrow_batch.as_ref().map_or(0, |batch| batch.data.len());
+        let (mut charge, held_bytes) = (lock(&self.charge), HELD_RESPONSES * bytes);
+        match charge.bytes() {
+            _ if bytes <= FREE_BYTES => {}
+            0 => charge.resize(held_bytes)?,
+            charged => charge.force(charged.max(held_bytes)),
+        }
+        Ok(())
     }
 }
 
@@ -95,6 +117,7 @@ impl Operation {
         id: String,
         tags: Vec<String>,
         resumption: Resumption,
+        memory: &Account,
         work: impl FnOnce(Responder) -> F,
     ) -> Arc<Self>
     where
@@ -102,7 +125,8 @@ impl Operation {
     {
         let ((sender, receiver), interrupted) = (mpsc::channel(1), CancellationToken::new());
         let (Resumption { received, request }, skipped) = (resumption, Arc::<Mutex<Cursor>>::default());
-        let client = Responder { sender: sender.clone(), received, skipped: skipped.clone() };
+        let charge = Arc::new(Mutex::new(memory.empty()));
+        let client = Responder { sender: sender.clone(), received, skipped: skipped.clone(), charge: charge.clone() };
         let work = AssertUnwindSafe(work(client)).catch_unwind();
         let work = interrupted.clone().run_until_cancelled_owned(work);
         tokio::spawn(async move {
@@ -116,8 +140,18 @@ impl Operation {
             // It fails only if nobody can read any more.
             let _ = sender.send(outcome.map(complete)).await;
         });
-        let state = OperationState { first: received.responses, cursor: received, request, ..Default::default() };
-        Arc::new(Self { id, tags, interrupted, unsent: receiver.into(), state: state.into() })
+        let state = OperationState {
+            first: received.responses,
+            cursor: received,
+            request,
+            sent: VecDeque::new(),
+            sent_bytes: 0,
+            sent_charge: memory.for_purpose(Purpose::ReadAhead).empty(),
+            is_over: false,
+            is_released: false,
+            reader: CancellationToken::new(),
+        };
+        Arc::new(Self { id, tags, interrupted, unsent: receiver.into(), state: state.into(), charge })
     }
 
     /// Reads the responses after the one of this id, or all. An earlier reader ends.
@@ -155,6 +189,7 @@ impl Operation {
         while let Some(response) = unsent.recv().await {
             lock(&self.state).push(response);
         }
+        lock(&self.charge).force(0);
         let mut state = lock(&self.state);
         (state.is_released, state.request) = (true, None);
         while !state.is_remembered() && state.forget_first() {}
@@ -186,15 +221,20 @@ impl OperationState {
             self.cursor.advance(&response);
             ExecutePlanResponse { response_id: self.cursor.to_string(), ..response }
         });
-        while self.sent_bytes > SENT_BYTES_MAX && self.forget_first() {}
+        while !self.may_keep_sent() && self.forget_first() {}
         self.sent_bytes += size(&response);
         self.sent.push_back(response);
+    }
+
+    fn may_keep_sent(&mut self) -> bool {
+        self.sent_bytes <= SENT_BYTES_MAX && self.sent_charge.try_resize(self.sent_bytes.saturating_sub(FREE_BYTES))
     }
 
     fn forget_first(&mut self) -> bool {
         let Some(response) = self.sent.pop_front() else { return false };
         self.first += 1;
         self.sent_bytes -= size(&response);
+        self.sent_charge.force(self.sent_charge.bytes().min(self.sent_bytes.saturating_sub(FREE_BYTES)));
         true
     }
 }

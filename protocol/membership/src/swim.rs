@@ -104,6 +104,15 @@ pub enum Timer {
 }
 
 impl Timer {
+    /// The member that it declares dead, if any.
+    fn condemned(&self) -> Option<PeerId> {
+        match self {
+            Self::Suspicion { member, .. } => Some(member.id().peer),
+            Self::Swim(foca::Timer::ChangeSuspectToDown { member_id, .. }) => Some(member_id.peer),
+            Self::Swim(_) | Self::Compare | Self::Watch | Self::Verdict { .. } | Self::Again(_) => None,
+        }
+    }
+
     /// Whether it accuses a member that has not answered in time.
     fn blames(&self) -> bool {
         match self {
@@ -322,7 +331,8 @@ impl Swim {
     /// others have as much more time.
     pub fn timer(&mut self, timer: Timer, late: Duration) -> Vec<Action> {
         self.local_health.note(late);
-        match self.local_health.grace().filter(|_| timer.blames()) {
+        let extension = timer.condemned().and_then(|peer| self.suspicion_extension(peer));
+        match self.local_health.grace().filter(|_| timer.blames()).max(extension) {
             Some(delay) => vec![Action::After { delay, timer: Timer::Again(Box::new(timer)) }],
             None => self.due(timer),
         }
@@ -350,6 +360,7 @@ impl Swim {
         {
             // It did not count for the digest.
             self.known.swap_remove(&identity.peer);
+            self.set_slow(identity.peer, false);
             self.changed.insert(identity.peer);
         }
         actions

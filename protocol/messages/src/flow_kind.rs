@@ -81,6 +81,9 @@ fn class_of(header: &FlowHeader) -> FlowClass {
         | FlowHeader::RegisterSlot { .. }
         | FlowHeader::Transfer(_)
         | FlowHeader::Scrub { .. }
+        | FlowHeader::SumRegisters
+        | FlowHeader::RepairRegisters
+        | FlowHeader::RewriteRegisters
         | FlowHeader::CollectGarbage { .. } => FlowClass::LongRequest,
         FlowHeader::ChunkPut { .. }
         | FlowHeader::ChunkRepair { .. }

@@ -285,6 +285,11 @@ impl<C: FnMut(Option<&Bytes>) -> Decision> Proposal<C> {
         self.prepare()
     }
 
+    /// The rounds that were lost to missing acceptors count no more: its owner knows that they are only slow.
+    pub fn forgive_losses(&mut self) {
+        self.losses = 0;
+    }
+
     /// Forgets what it has sent: an injected bug, to test that checkers find it.
     pub fn forget(&mut self) {
         self.attempts = Attempts::default();

@@ -311,7 +311,7 @@ impl Error {
             Self::Unreachable { .. } => "see who is there with: shoal status".into(),
             Self::NoQuorum { .. } => {
                 "more than half of the peers that keep a name must be up, and two that take a chunk; see who is with: \
-                 shoal status; if too many are lost for good: shoal recover"
+                 shoal status"
                     .into()
             }
             Self::Timeout { .. } => "trying again is safe".into(),

@@ -21,6 +21,7 @@ mod ids;
 mod job;
 mod key;
 mod layout;
+pub mod limits;
 mod listing;
 mod merkle_tree;
 mod object;

@@ -373,6 +373,12 @@ pub enum FlowHeader {
     /// Runs a user's actor for as long as the flow lasts. The sender's frames are its program and then its calls,
     /// and the receiver's are its replies.
     ActorRun,
+    /// The first step of an erasure. The receiver answers each step with one `Result<(), Error>`.
+    SumRegisters,
+    /// The second step of an erasure.
+    RepairRegisters,
+    /// The last step of an erasure.
+    RewriteRegisters,
 }
 
 /// Whether a peer has its slot for writing a contended register.

@@ -12,7 +12,7 @@ import pyarrow as pa
 
 from ._error import Error
 from ._frames import referenced_frames, to_arrow, visible_frames
-from ._http import Gateway, PeerLost, PeersLost
+from ._http import Gateway, PeerLost
 from ._listing import Object
 from ._read_only import statements_of
 from ._state import ConnectionState, Transaction, part_of
@@ -82,12 +82,7 @@ class Backend(ABC):
             try:
                 return ask(now)
             except PeerLost as lost:
-                if not lost.was_refused:
-                    losses.append(lost.message)
-                if len(losses) > 1:
-                    what = f"two peers were lost under this request, so no other is asked: {'; '.join(losses)}"
-                    hint = "the request may be what ends them: read their logs before you repeat it"
-                    raise PeersLost(what, hint, lost.kind) from None
+                lost.count_in(losses)
                 other = self._failover(now) if is_repeatable or lost.was_refused else None
                 if other is None:
                     raise

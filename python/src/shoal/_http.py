@@ -48,6 +48,15 @@ class PeerLost(Error):
     #: Whether the peer took no connection, and so never heard of the request.
     was_refused = False
 
+    def count_in(self, losses: list[str]) -> None:
+        """Adds this loss to those of its request, and raises :class:`PeersLost` if it is the second."""
+        if not self.was_refused:
+            losses.append(self.message)
+        if len(losses) > 1:
+            what = f"two peers were lost under this request, so no other is asked: {'; '.join(losses)}"
+            hint = "the request may be what ends them: read their logs before you repeat it"
+            raise PeersLost(what, hint, self.kind) from None
+
 
 class PeersLost(Error):
     """Two peers were lost under one request. It may be what ends them, so it goes to no other."""

@@ -127,6 +127,7 @@ class Tail:
                 with peer.ask(
                     "GET", _path(self._name), asked, {"Accept": _PARTS}, tick=self._mesh._refresh_peers
                 ) as body:
+                    patience.losses.clear()
                     for table in _read_parts(peer, body):
                         patience = _Patience(self._mesh)
                         yield table.drop_columns([name for name in table.column_names if name == "_watermark"])
@@ -163,6 +164,8 @@ class _Patience:
     def __init__(self, mesh: Mesh) -> None:
         self._mesh = mesh
         self._until: float | None = None
+        #: The peers that were lost under the request since it was last answered.
+        self.losses: list[str] = []
 
     def bear(self, error: Error, peer: Gateway) -> None:
         """Returns when it is time for another try, or raises the error."""
@@ -170,6 +173,7 @@ class _Patience:
         if time.monotonic() > self._until:
             raise error
         if isinstance(error, PeerLost):
+            error.count_in(self.losses)
             if self._mesh._failover(peer) is None:
                 raise error
         elif error.kind in _PASSING:

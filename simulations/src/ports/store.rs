@@ -142,6 +142,14 @@ impl Store for WitnessedStore {
         self.store.chunk_is_set_aside(id)
     }
 
+    fn chunk_list_set_aside(&self) -> Result<Vec<ChunkId>> {
+        self.store.chunk_list_set_aside()
+    }
+
+    fn chunk_delete_set_aside(&self, id: ChunkId) -> Result<()> {
+        self.store.chunk_delete_set_aside(id)
+    }
+
     fn chunk_room(&self, bytes: u64) -> Result<()> {
         self.store.chunk_room(bytes)
     }
@@ -234,6 +242,14 @@ impl Store for WitnessedStore {
 
     fn register_compact(&self) -> Result<()> {
         self.store.register_compact()
+    }
+
+    fn register_erase(&self) -> Result<()> {
+        self.store.register_erase()
+    }
+
+    fn register_scrub(&self) -> Result<bool> {
+        self.store.register_scrub()
     }
 
     fn is_filling(&self) -> bool {

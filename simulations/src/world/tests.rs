@@ -1,6 +1,7 @@
 mod absence;
 mod answers;
 mod asking;
+mod busy;
 mod clocks;
 mod collecting;
 mod collecting_in_churn;

@@ -15,6 +15,13 @@ const CALL_BYTES_MAX: usize = 1 << 30;
 /// A reader may take this much on any peer. A task's slot has room for it beside the memory of tasks.
 pub const READER_BYTES_MIN: u64 = 128 << 20;
 
+/// A function that takes more than linear time may take this many steps for one row, which is about a second. A step
+/// compares two characters or items.
+pub const ROW_STEPS_MAX: usize = 1 << 29;
+
+/// Such a function checks for cancellation after about this many steps.
+pub const PART_STEPS_MAX: usize = 1 << 24;
+
 /// The name under which a reader charges the rest to the memory of all tasks. It does not count for a task's own
 /// limit, so that no operator spills because of it.
 pub const READER: &str = "a reader of a file";

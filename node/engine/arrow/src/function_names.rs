@@ -51,3 +51,7 @@ pub const JSON_DELETE: &str = "__json_delete";
 
 /// Marks a text as `jsonb` for the planner, and changes nothing.
 pub const JSON_DOCUMENT: &str = "__json_document";
+
+/// `__with_value(x, __value -> …)` computes `x` once for an expression that uses it several times.
+pub const WITH_VALUE: &str = "__with_value";
+pub const SHARED_VALUE: &str = "__value";

@@ -11,12 +11,16 @@
 //! | [`answer_reader`] | decodes result frames into batches |
 //! | [`async_methods`] | writes asynchronous methods of traits that compile quickly |
 //! | [`bloom`] | filters join keys at run time |
+//! | [`cancellation`] | stops planning and functions that nobody waits for |
 //! | [`fingerprint`] | hashes rows regardless of their order |
 //! | [`floats`] | gives equal floats the same bits |
 //! | [`kernels`] | has the loops that use vector instructions and prefetches |
 //! | [`object_pieces`] | represents the bytes of objects as rows |
 //! | [`packing`], [`dictionary`] | pack batches into few bytes, and number short texts |
+//! | [`parquet_footer`], [`thrift`] | read the footers and page headers of Parquet files |
+//! | [`type_limits`] | refuses types that nest too deep |
 //! | [`plan_methods`] | writes the methods that most operators have in common |
+//! | [`typing_cost`] | estimates what it costs DataFusion to find the type of an expression |
 //! | [`walk`] | walks over plans and expressions |
 //! | [`wall_clock`] | reads the mesh time |
 //! | [`schema_codec`] | encodes schemas for plans |
@@ -29,6 +33,7 @@ pub mod answer_reader;
 pub mod async_methods;
 pub mod batches;
 pub mod bloom;
+pub mod cancellation;
 pub mod dictionary;
 pub mod error;
 pub mod fingerprint;
@@ -37,10 +42,14 @@ pub mod function_names;
 pub mod kernels;
 pub mod object_pieces;
 pub mod packing;
+pub mod parquet_footer;
 pub mod plan_methods;
 pub mod schema_codec;
 pub mod table_kind;
+pub mod thrift;
+pub mod type_limits;
 pub mod type_names;
+pub mod typing_cost;
 pub mod value_size;
 pub mod walk;
 pub mod wall_clock;

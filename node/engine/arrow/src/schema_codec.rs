@@ -7,7 +7,12 @@ use datafusion::common::{DataFusionError, Result as DfResult, internal_datafusio
 use datafusion_proto::protobuf;
 use prost::Message;
 
+use crate::error::external;
+use crate::type_limits::check_schema;
+
+/// Fails if a type is too deep for [`decode_schema`].
 pub fn encode_schema(schema: &Schema) -> DfResult<Vec<u8>> {
+    check_schema(schema).map_err(external)?;
     let proto: protobuf::Schema = schema.try_into()?;
     Ok(proto.encode_to_vec())
 }

@@ -3,12 +3,16 @@
 //! DataFusion's own walks are generic over their closure, so each call compiles the code for every kind of node
 //! again. These pass the closure as a trait object, and are otherwise the same. Import [`Walk`] in place of
 //! `TreeNode`; `node/clippy.toml` bans the direct calls.
+//!
+//! A walk that rewrites a whole tree fails once its work is [cancelled](crate::cancellation).
 
 #![expect(clippy::disallowed_methods, reason = "these are the calls that all others share")]
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::{Expr, LogicalPlan};
+
+use crate::cancellation::check_cancelled;
 
 /// The outcome of visiting a node: whether the walk goes on.
 type Visited = Result<TreeNodeRecursion>;
@@ -71,6 +75,13 @@ pub trait WalkPlan: Sized {
 type Visitor<'a, T> = &'a mut dyn FnMut(&T) -> Visited;
 type Rewriter<'a, T> = &'a mut dyn FnMut(T) -> Rewritten<T>;
 
+fn until_cancelled<T>(mut rewrite: impl FnMut(T) -> Rewritten<T>) -> impl FnMut(T) -> Rewritten<T> {
+    move |node| {
+        check_cancelled()?;
+        rewrite(node)
+    }
+}
+
 impl<T: TreeNode> Walk for T {
     fn apply<'n>(&'n self, mut visit: impl FnMut(&'n Self) -> Visited) -> Visited {
         TreeNode::apply(self, &mut visit as &mut dyn FnMut(&'n Self) -> Visited)
@@ -84,12 +95,12 @@ impl<T: TreeNode> Walk for T {
         TreeNode::exists(self, &mut is_wanted as &mut dyn FnMut(&Self) -> Result<bool>)
     }
 
-    fn transform_down(self, mut rewrite: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
-        TreeNode::transform_down(self, &mut rewrite as Rewriter<'_, Self>)
+    fn transform_down(self, rewrite: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
+        TreeNode::transform_down(self, &mut until_cancelled(rewrite) as Rewriter<'_, Self>)
     }
 
-    fn transform_up(self, mut rewrite: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
-        TreeNode::transform_up(self, &mut rewrite as Rewriter<'_, Self>)
+    fn transform_up(self, rewrite: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
+        TreeNode::transform_up(self, &mut until_cancelled(rewrite) as Rewriter<'_, Self>)
     }
 
     fn map_children(self, mut rewrite: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
@@ -110,12 +121,12 @@ impl WalkPlan for LogicalPlan {
         self.apply_expressions(&mut visit as Visitor<'_, Expr>)
     }
 
-    fn dyn_transform_down_with_subqueries(self, mut rewrite: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
-        self.transform_down_with_subqueries(&mut rewrite as Rewriter<'_, Self>)
+    fn dyn_transform_down_with_subqueries(self, rewrite: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
+        self.transform_down_with_subqueries(&mut until_cancelled(rewrite) as Rewriter<'_, Self>)
     }
 
-    fn dyn_transform_up_with_subqueries(self, mut rewrite: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
-        self.transform_up_with_subqueries(&mut rewrite as Rewriter<'_, Self>)
+    fn dyn_transform_up_with_subqueries(self, rewrite: impl FnMut(Self) -> Rewritten<Self>) -> Rewritten<Self> {
+        self.transform_up_with_subqueries(&mut until_cancelled(rewrite) as Rewriter<'_, Self>)
     }
 
     fn dyn_transform_down_up_with_subqueries(

@@ -12,6 +12,9 @@ use crate::{DataFile, DeltaLog, Snapshot};
 /// The memory that snapshots may take in all.
 const CACHE_BYTES: u64 = 256 << 20;
 
+/// The most snapshots of earlier versions and of transactions. Each transaction leaves one, which is not read again.
+const VERSIONS_MAX: u64 = 128;
+
 /// The memory that a file takes in a snapshot beside its texts, with its place in the store.
 const FILE_BYTES: usize = 768;
 
@@ -42,10 +45,11 @@ impl SnapshotCache {
 }
 
 impl Weighter<(String, Option<u64>), Arc<Snapshot>> for SnapshotBytes {
-    fn weight(&self, _: &(String, Option<u64>), snapshot: &Arc<Snapshot>) -> u64 {
+    fn weight(&self, (_, version): &(String, Option<u64>), snapshot: &Arc<Snapshot>) -> u64 {
         let texts = |file: &DataFile| 4 * file.path.len() + file.statistics.as_deref().map_or(0, str::len);
         let files: usize = snapshot.files.iter().map(|file| FILE_BYTES + texts(file)).sum();
-        (FILE_BYTES + snapshot.metadata.schema_json.len() + files) as u64
+        let bytes = (FILE_BYTES + snapshot.metadata.schema_json.len() + files) as u64;
+        if version.is_some() { bytes.max(CACHE_BYTES / VERSIONS_MAX) } else { bytes }
     }
 }
 

@@ -29,6 +29,7 @@ use crate::{DeltaLog, JointVersion, Snapshot, SnapshotCache};
 const INTENT: &str = "shoalIntent";
 const DECISION: &str = "shoalDecision";
 const PROTOCOL: &str = "shoalProtocol";
+const REFUSAL: &str = "shoalRefusal";
 pub(crate) const JOINT_VERSIONS: &str = "shoalJointVersions";
 /// Marks an entry whose `protocol` only puts up the fence or takes it down.
 pub(crate) const KEEPS_PROTOCOL: &str = "shoalKeepsProtocol";
@@ -77,6 +78,11 @@ impl CommitInfo {
         [INTENT, DECISION].iter().position(|key| self.0.get(key).is_some()).map_or(0, |at| at as u64 + 1)
     }
 
+    /// Whether the entry is a release after which no attempt may make its commit.
+    pub(crate) fn is_refusal(&self) -> bool {
+        self.0.get(REFUSAL).is_some()
+    }
+
     /// The protocol of a table that is behind the fence of an intent.
     pub(crate) fn fenced_protocol(&self) -> Option<Protocol> {
         self.part(PROTOCOL)
@@ -111,8 +117,12 @@ impl IntentEntries<'_> {
         json_lines([json!({ "commitInfo": info })])
     }
 
-    fn release(&self, timestamp_ms: i64) -> Bytes {
-        let info = self.info("ROLLBACK PREPARED", timestamp_ms);
+    /// Frees the table of `intent`. Unless the commit `is_refused`, it may put a new intent.
+    pub(crate) fn release(&self, intent: &VersionEntry, is_refused: bool) -> Bytes {
+        let mut info = self.info("ROLLBACK PREPARED", now_ms().max(intent.timestamp_ms().saturating_add(1)));
+        if is_refused {
+            info[REFUSAL] = json!(true);
+        }
         json_lines([json!({ "commitInfo": info }), json!({ "protocol": self.protocol.to_action() })])
     }
 
@@ -277,7 +287,7 @@ impl DeltaLog {
         };
         let entries =
             IntentEntries { id, protocol, has_in_commit_timestamps: info.0.get("inCommitTimestamp").is_some() };
-        self.put_after(intent, 1, entries.release(now_ms().max(intent.timestamp_ms().saturating_add(1)))).await
+        self.put_after(intent, 1, entries.release(intent, false)).await
     }
 
     /// Puts the entry so many versions after an intent, unless there is one or the table has gone.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ErrorClass, Result};
 
 use crate::actions::Actions;
 use crate::commit::now_ms;
@@ -39,11 +39,22 @@ impl JointVersion {
     }
 }
 
+/// A commit fails once its intents in one table were released this often. All attempts count the same entries.
+const RELEASES_MAX: u32 = 8;
+
+/// How one round of intents has ended.
+#[derive(PartialEq, Eq)]
+enum RoundEnd {
+    Committed,
+    /// Another writer would wait no longer for it.
+    Released,
+}
+
 /// Commits all parts or none. `attempt` is new for each call, and `created` names the tables that come with them.
-/// `check` runs while all tables are held.
+/// `check` runs while all tables are held. If another writer releases the intents, they are put again.
 ///
 /// # Errors
-/// [`Error::Conflict`] if another commit rules this one out, or has rolled it back since it took too long. After an
+/// [`Error::Conflict`] if another commit rules this one out, or it was released [`RELEASES_MAX`] times. After an
 /// [unknown outcome](Error::unknown_outcome) it may be made.
 pub async fn commit_jointly(
     (id, attempt): (&str, &str),
@@ -54,23 +65,41 @@ pub async fn commit_jointly(
     parts.iter().try_for_each(|part| part.commit.transaction.require_verdict(&[]))?;
     // In one order, no two commits wait for each other.
     parts.sort_by(|one, other| one.log.folder().cmp(other.log.folder()));
+    let mut round = 0;
+    while run_round((id, &format!("{attempt}-{round}")), &parts, &created, check).await? == RoundEnd::Released {
+        round += 1;
+    }
+    Ok(())
+}
+
+async fn run_round(
+    (id, attempt): (&str, &str),
+    parts: &[JointPart<'_>],
+    created: &[JointVersion],
+    check: Option<&CommitCheck<'_>>,
+) -> Result<RoundEnd> {
     let mut intents: Vec<VersionEntry> = Vec::new();
-    for part in &parts {
+    for part in parts {
         let path = path_between(part.log.folder(), parts[0].log.folder());
         let first = intents.first().map(|first| IntentPlace { path, version: first.version });
         match part.put_intent((id, attempt), first).await {
             Ok(Some(intent)) => intents.push(intent),
-            Ok(None) => return roll_back(&parts, &intents).await,
-            Err(error) => return roll_back(&parts, &intents).await.and(Err(error)),
+            Ok(None) => return roll_back(parts, &intents, Ok(RoundEnd::Committed)).await,
+            Err(error) => return roll_back(parts, &intents, Err(error)).await,
         }
     }
-    if let Some(check) = check
-        && let Err(error) = check().await
-    {
-        return roll_back(&parts, &intents).await.and(Err(error));
+    let checked = match check {
+        Some(check) => check().await,
+        None => Ok(()),
+    };
+    let (Some(first), Some(first_intent)) = (parts.first(), intents.first()) else {
+        return checked.map(|()| RoundEnd::Committed);
+    };
+    if let Err(error) = checked {
+        let end = first.refuse(id, first_intent, error).await;
+        return roll_back(parts, &intents, end).await;
     }
-    let (Some(first), Some(first_intent)) = (parts.first(), intents.first()) else { return Ok(()) };
-    let mut decision = Decision { timestamp_ms: now_ms() + 1, others: Vec::new(), versions: created };
+    let mut decision = Decision { timestamp_ms: now_ms() + 1, others: Vec::new(), versions: created.to_vec() };
     for (at, (part, intent)) in parts.iter().zip(&intents).enumerate() {
         let (path, version) = (path_between(first.log.folder(), part.log.folder()), intent.version);
         decision.timestamp_ms = decision.timestamp_ms.max(intent.timestamp_ms().saturating_add(2));
@@ -85,7 +114,7 @@ pub async fn commit_jointly(
         if !first.log.exists(&LogAnchor::of(&first_intent.file)).await.map_err(Error::after_write)? {
             return Err(Error::unknown_outcome(format!("'{}' was dropped during the commit", first.log.folder()), ""));
         }
-        return roll_back(&parts, &intents).await.and(Err(first.rolled_back()));
+        return roll_back(parts, &intents, Ok(RoundEnd::Released)).await;
     }
     for (at, (part, intent)) in parts.iter().zip(&intents).enumerate() {
         match part.commit.transaction.drops_table {
@@ -96,20 +125,32 @@ pub async fn commit_jointly(
             }
         }
     }
-    Ok(())
+    Ok(RoundEnd::Committed)
 }
 
-/// A failure here does not matter: the next reader rolls back an intent that is left.
-async fn roll_back(parts: &[JointPart<'_>], intents: &[VersionEntry]) -> Result<()> {
+/// Releases the intents of a round, and returns its `end`. The next reader releases any that is left.
+async fn roll_back(parts: &[JointPart<'_>], intents: &[VersionEntry], end: Result<RoundEnd>) -> Result<RoundEnd> {
     for (part, intent) in parts.iter().zip(intents) {
         if let Err(error) = part.log.end_intent(intent).await {
             tracing::debug!(%error, table = part.log.folder(), "an intent stays until the next use of its table");
         }
     }
-    Ok(())
+    end
 }
 
 impl JointPart<'_> {
+    /// Records that the check has failed, so that no other attempt commits what this one reports as failed.
+    async fn refuse(&self, id: &str, intent: &VersionEntry, error: Error) -> Result<RoundEnd> {
+        if error.class() != ErrorClass::User || error == Error::Cancelled {
+            return Err(error);
+        }
+        self.log.put_after(intent, 1, self.entries(id)?.release(intent, true)).await?;
+        match self.log.find_entry(intent.version + 1).await? {
+            Some(release) if !release.actions.info.is_refusal() => Ok(RoundEnd::Released),
+            Some(_) | None => Err(error),
+        }
+    }
+
     /// Puts the intent behind all commits so far. Returns `None` if another attempt has made the whole commit.
     async fn put_intent(
         &self,
@@ -119,6 +160,7 @@ impl JointPart<'_> {
         let (log, transaction, read) = (&self.log, &self.commit.transaction, self.read()?);
         let (mut version, mut latest_ms) = (transaction.first_version(), read.latest_ms);
         let mut intent = Intent { attempt: attempt.to_owned(), first, info: json!({}), actions: String::new() };
+        let mut releases = 0;
         log.check_store().await?;
         loop {
             let Some(found) = log.find_entry(version).await? else {
@@ -141,8 +183,14 @@ impl JointPart<'_> {
             log.settle(&found).await?;
             match info.transaction_id() {
                 Some(found) if found == transaction.id => return Ok(None),
-                Some(found) if found == id && info.open_entries() == 0 => return Err(self.rolled_back()),
+                Some(found) if found == id && info.is_refusal() => {
+                    return Err(log.conflict("made the check of its keys fail", None));
+                }
+                Some(found) if found == id && info.open_entries() == 0 => releases += 1,
                 _ => {}
+            }
+            if releases >= RELEASES_MAX {
+                return Err(log.conflict(&format!("had waited too long for this commit, {releases} times"), None));
             }
             if let Some(what) = transaction.conflict_with(log, &found.actions, &*self.was_read) {
                 return Err(log.conflict(what, Some(&found)));
@@ -175,10 +223,6 @@ impl JointPart<'_> {
 
     fn read(&self) -> Result<&ReadVersion> {
         self.commit.transaction.read.as_ref().ok_or_else(|| Error::bug("a new table is part of a joint commit"))
-    }
-
-    fn rolled_back(&self) -> Error {
-        self.log.conflict("had waited too long for this commit", None)
     }
 }
 

@@ -20,10 +20,11 @@ use delta_kernel::{
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use parquet::arrow::ArrowWriter;
-use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ParquetRecordBatchReaderBuilder};
+use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
 use percent_encoding::percent_decode_str;
+use shoal_arrow::parquet_footer::read_arrow_footer;
 use shoal_ports::StoredFile;
 use shoal_types::{Error, Result};
 use tokio::runtime::Handle;
@@ -147,7 +148,7 @@ fn decode_json(content: Bytes, schema: SchemaRef, location: String) -> KernelRes
 }
 
 fn decode_parquet(content: Bytes, schema: SchemaRef, location: String) -> KernelResult<FileDataReadResultIterator> {
-    let footer = ArrowReaderMetadata::load(&content, reader_options())?;
+    let footer = read_arrow_footer(&content, reader_options())?;
     let (order, columns) = parquet_read_plan(&schema, &footer)?;
     let mut reader = ParquetRecordBatchReaderBuilder::new_with_metadata(content, footer);
     if let Some(columns) = columns {
@@ -294,7 +295,7 @@ impl ParquetHandler for Kernel {
     }
 
     fn read_parquet_footer(&self, file: &FileMeta) -> KernelResult<ParquetFooter> {
-        let footer = ArrowReaderMetadata::load(&self.read_all([&file.location])?.remove(0), reader_options())?;
+        let footer = read_arrow_footer(&self.read_all([&file.location])?.remove(0), reader_options())?;
         Ok(ParquetFooter { schema: Arc::new(StructType::try_from_arrow(footer.schema().as_ref())?) })
     }
 }

@@ -70,6 +70,7 @@ mod partition;
 mod pending;
 mod progress;
 mod protocol;
+mod purge;
 mod rebase;
 mod relative_path;
 mod rename;

@@ -181,7 +181,8 @@ impl LogListing {
         self.entries().chain(self.checkpoints()).map(|(version, _)| version).max()
     }
 
-    fn versioned(&self, is_wanted: fn(&str) -> bool) -> impl DoubleEndedIterator<Item = (u64, &StoredFile)> {
+    /// The files that are named after a version, and whose ending is wanted.
+    pub(crate) fn versioned(&self, is_wanted: fn(&str) -> bool) -> impl DoubleEndedIterator<Item = (u64, &StoredFile)> {
         self.files.iter().filter_map(move |file| {
             let (version, kind) = file.file.name.get(self.prefix_bytes..)?.split_once('.')?;
             (version.len() == 20 && is_wanted(kind)).then_some((version.parse().ok()?, file))

@@ -24,6 +24,9 @@ const GRACE_MS: u64 = if cfg!(test) { 0 } else { 3_000 };
 /// How often they look meanwhile whether it has ended.
 const POLL_MS: u64 = 50;
 
+/// How often a rename begins. Others call one off whose statement has stalled before its claim.
+const ATTEMPTS_MAX: u32 = 4;
+
 /// A rename that has frozen its table.
 struct Rename {
     from: DeltaLog,
@@ -45,15 +48,18 @@ impl DeltaLog {
         id: &str,
         changes: Option<&PreparedCommit>,
     ) -> Result<u64> {
-        if to.list().await?.latest_version().is_some() {
-            return Err(conflict(to, "took the name"));
+        let mut attempts = 0;
+        while to.list().await?.latest_version().is_none() {
+            attempts += 1;
+            let marker = self.freeze(snapshot, to, id, changes).await?;
+            let rename = Rename { from: self.clone(), to: to.clone(), marker };
+            match rename.run().await.map_err(Error::after_write)? {
+                Some(Error::Conflict { .. }) if attempts < ATTEMPTS_MAX => {}
+                Some(obstacle) => return Err(obstacle),
+                None => return Ok(rename.marker.version),
+            }
         }
-        let rename =
-            Rename { from: self.clone(), to: to.clone(), marker: self.freeze(snapshot, to, id, changes).await? };
-        match rename.run().await.map_err(Error::after_write)? {
-            Some(obstacle) => Err(obstacle),
-            None => Ok(rename.marker.version),
-        }
+        Err(conflict(to, "took the name"))
     }
 
     /// Commits the first tombstone.
@@ -78,8 +84,8 @@ impl DeltaLog {
                     (version, latest_ms) = (version + 1, winner.timestamp_ms())
                 }
                 Some(winner) => match RenameMarker::of(&winner).filter(|marker| marker.id() == id) {
-                    // The snapshot of the changes is older than an attempt of theirs that was called off.
-                    Some(marker) => match self.find_entry(version + 2).await?.filter(|_| changes.is_some()) {
+                    // The snapshot may be older than an attempt that was called off.
+                    Some(marker) => match self.find_entry(version + 2).await? {
                         Some(thaw) => (version, latest_ms) = (version + 3, thaw.timestamp_ms()),
                         None => return Ok(marker),
                     },

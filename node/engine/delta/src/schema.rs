@@ -7,6 +7,7 @@ use arrow::datatypes::{DataType, Field, Fields, IntervalUnit, TimeUnit};
 use parquet::arrow::PARQUET_FIELD_ID_META_KEY;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use shoal_arrow::type_limits::check_column;
 use shoal_arrow::type_names::sql_type_name;
 use shoal_types::{Error, Result};
 
@@ -104,8 +105,10 @@ impl DeltaType {
             }
             Struct(fields) if !fields.is_empty() => {
                 let field = |field: &Field| {
-                    Self::from_arrow(field.data_type())?;
-                    DeltaField::from_arrow(field).ok().map(|field| DeltaField { nullable: true, ..field })
+                    Some(DeltaField {
+                        nullable: true,
+                        ..DeltaField::of_type(field, Self::from_arrow(field.data_type())?)
+                    })
                 };
                 let fields = fields.iter().map(Arc::as_ref).map(field).collect::<Option<_>>()?;
                 return nested(NestedType::Struct { fields });
@@ -217,7 +220,9 @@ impl DeltaField {
         };
     }
 
+    /// Converts a column.
     pub(crate) fn from_arrow(field: &Field) -> Result<Self> {
+        check_column(field)?;
         if let Some((name, _)) = TEXT_TYPES.iter().find(|(_, of)| of == field.data_type()) {
             let mut text = Self::from_arrow(&field.clone().with_data_type(DataType::Utf8))?;
             text.set_text(TEXT_TYPE, Some((*name).into()));
@@ -228,9 +233,13 @@ impl DeltaField {
             let what = format!("the column '{name}' has the type {data_type}, which a Delta table cannot hold");
             Error::invalid(what, "cast it to another type, such as VARCHAR")
         })?;
+        Ok(Self::of_type(field, data_type))
+    }
+
+    fn of_type(field: &Field, data_type: DeltaType) -> Self {
         let shared = |key: &str| Some((key.to_owned(), Value::from(field.metadata().get(key)?.as_str())));
         let metadata = SHARED_METADATA.into_iter().filter_map(shared).collect();
-        Ok(Self { name: field.name().clone(), data_type, nullable: field.is_nullable(), metadata })
+        Self { name: field.name().clone(), data_type, nullable: field.is_nullable(), metadata }
     }
 
     pub(crate) fn to_arrow(&self, mapping: ColumnMapping) -> Result<Field, String> {

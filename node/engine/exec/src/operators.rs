@@ -24,7 +24,7 @@ mod yielding;
 
 pub use aggregate::{KeyCoding, with_coded_inputs, with_hash_aggregates};
 pub use bounded_unnest::with_bounded_unnests;
-pub use cancellation::{CancelOnDrop, Cancellation, with_cancellation};
+pub use cancellation::with_cancellation;
 pub use clear_equivalences::{ClearEquivalences, ClearEquivalencesExec};
 pub use demote_broadcast::{DemoteBroadcast, may_broadcast};
 pub use grace_join::with_grace_joins;

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split`, `text_tools` |
-//! | other scalars | `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `narrow_sum`, `normalize`, `number_*`, `only_value`, `opaque`, `raise`, `range_key`, `row_hash`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
+//! | other scalars | `arrow_cast`, `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `narrow_sum`, `normalize`, `number_*`, `only_value`, `opaque`, `raise`, `range_key`, `row_hash`, `shared_operand`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
 //! | the type of values that share a column | `common_type*` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
@@ -14,6 +14,7 @@
 //!
 //! This crate is internal to Shoal: any release may change its items.
 
+mod arrow_cast;
 mod at_time_zone;
 mod avg;
 mod c_math;
@@ -52,6 +53,7 @@ mod regexp_extract;
 mod regexp_replace;
 mod registry;
 mod row_hash;
+mod shared_operand;
 mod signed_counts;
 mod size_limit;
 mod sliding;
@@ -91,6 +93,7 @@ pub use raise::raises_error;
 pub use range_key::range_key;
 pub use registry::{aggregate_function, register, register_exact_division};
 pub use row_hash::{row_hash, sample_mark};
+pub use shared_operand::{shared_value, with_value};
 pub use size_limit::{limit_all_sizes, with_folding_limit, with_size_limit};
 pub use sliding::FrameAggregator;
 pub use timestamp_casts::{TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit};

@@ -93,5 +93,5 @@ fn each_row(args: &[ArrayRef], mut visit: impl FnMut(Option<(&str, &Regex, usize
 
 fn compile(pattern: &str, flags: &str) -> DfResult<Regex> {
     let regex = if flags.is_empty() { Regex::new(pattern) } else { Regex::new(&format!("(?{flags}){pattern}")) };
-    regex.map_err(|error| DataFusionError::External(error.into()))
+    regex.map_err(|error| DataFusionError::Execution(error.to_string()))
 }

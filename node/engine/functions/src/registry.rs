@@ -8,11 +8,11 @@ use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
 use datafusion::logical_expr::AggregateUDF;
 
 use crate::{
-    at_time_zone, avg, coalesce, common_type_planner, date_diff, date_part, date_trunc, decimal_divide, decimal_floats,
-    decimal_literals, flat_key, format, in_zone, intervals, key_hash, length, min_max, narrow_sum, normalize,
-    number_tools, only_value, opaque, patterns, percentile, raise, range_key, regexp_extract, regexp_replace, row_hash,
-    signed_counts, size_limit, sliding, string_split, sum, text_tools, time_arithmetic, time_bucket, time_format,
-    timestamp_casts, type_of, wide_decimals, window_bounds, zoned_series,
+    arrow_cast, at_time_zone, avg, coalesce, common_type_planner, date_diff, date_part, date_trunc, decimal_divide,
+    decimal_floats, decimal_literals, flat_key, format, in_zone, intervals, key_hash, length, min_max, narrow_sum,
+    normalize, number_tools, only_value, opaque, patterns, percentile, raise, range_key, regexp_extract,
+    regexp_replace, row_hash, shared_operand, signed_counts, size_limit, sliding, string_split, sum, text_tools,
+    time_arithmetic, time_bucket, time_format, timestamp_casts, type_of, wide_decimals, window_bounds, zoned_series,
 };
 
 /// Registers Shoal's functions, for both planning and execution.
@@ -68,6 +68,7 @@ pub fn register(state: &mut SessionState) {
         // Registration fails only for a read-only registry.
         let _ = state.register_udf(function);
     }
+    let _ = state.register_higher_order_function(shared_operand::function());
     let aggregates = [
         sum::sum(),
         min_max::min(),
@@ -82,6 +83,9 @@ pub fn register(state: &mut SessionState) {
     }
     for name in zoned_series::NAMES {
         let _ = state.udf(name).and_then(|plain| state.register_udf(zoned_series::with_zones(plain)));
+    }
+    for name in arrow_cast::NAMES {
+        let _ = state.udf(name).and_then(|plain| state.register_udf(arrow_cast::with_depth_limit(plain)));
     }
     for name in sliding::STATISTICS {
         let _ = state.udaf(name).and_then(|plain| state.register_udaf(sliding::with_sliding_frames(plain)));

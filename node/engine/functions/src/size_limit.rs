@@ -7,12 +7,14 @@
 //! ```
 //!
 //! Every function is taken to make about as much as it is given, with constants and shared texts copied for each row.
-//! [`Growth`] lists only those that multiply their arguments.
+//! [`Growth`] lists only those that multiply their arguments, and [`Work`] those that take more than linear time.
 
 mod concatenation;
 mod growth;
 mod lambdas;
+mod matching;
 mod measure;
+mod work;
 
 use std::sync::Arc;
 
@@ -33,6 +35,7 @@ use datafusion::logical_expr::{
 };
 use shoal_arrow::allowance::{self, MORE_MEMORY};
 use shoal_arrow::batches::BATCH_ROWS;
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_arrow::error::external;
 use shoal_arrow::walk::Walk;
 use shoal_types::Error;
@@ -40,6 +43,7 @@ use shoal_types::Error;
 use self::growth::Growth;
 use self::lambdas::LambdaLimited;
 use self::measure::{argument_bytes, held_bytes};
+use self::work::Work;
 
 /// A function that makes a value from a number, such as `range`, makes at most this many bytes for a batch.
 const COUNTED_BYTES_MAX: usize = 256 << 20;
@@ -50,12 +54,16 @@ const FOLDED_BYTES_MAX: f64 = (4 << 20) as f64;
 /// So many constant calls within each other may be folded unchecked, although each may double its argument.
 const UNCHECKED_DEPTH: usize = 5;
 
-/// Replaces the functions that multiply their arguments by limited ones. Their calls may be folded during planning.
+/// Replaces the functions that multiply their arguments, or take more than linear time, by limited ones. Their calls
+/// may be folded during planning.
 pub(crate) fn limit_sizes(state: &mut SessionState) {
-    for (name, growth) in Growth::MULTIPLYING {
-        if let Ok(plain) = state.udf(name) {
-            // Registration fails only for a read-only registry.
-            let _ = state.register_udf(Arc::new(ScalarUDF::from(SizeLimited { plain, growth })));
+    // Registration fails only for a read-only registry.
+    let _ = state.register_udf(matching::function(matching::LIKE));
+    let _ = state.register_udf(matching::function(matching::REGEX));
+    let superlinear = Work::SUPERLINEAR.map(|(name, _)| (name, Growth::Linear));
+    for (name, growth) in Growth::MULTIPLYING.into_iter().chain(superlinear) {
+        if let Some(plain) = state.udf(name).ok().filter(|function| !function.inner().is::<SizeLimited>()) {
+            let _ = state.register_udf(Arc::new(SizeLimited::function(plain, growth)));
         }
     }
 }
@@ -79,12 +87,12 @@ pub fn limit_all_sizes(state: &mut SessionState) {
         let others: Vec<_> = plain.aliases().iter().filter_map(|alias| state.udf(alias).ok()).collect();
         let is_shadowed = others.iter().any(|other| other.name() != plain.name());
         if !is_shadowed {
-            let _ = state.register_udf(Arc::new(ScalarUDF::from(SizeLimited { plain, growth: Growth::Linear })));
+            let _ = state.register_udf(Arc::new(SizeLimited::function(plain, Growth::Linear)));
         }
     }
 }
 
-/// Replaces a call, or the operator `||`, by its limited function in a session of [`limit_all_sizes`].
+/// Replaces a call, the operator `||` or a costly match by its limited function in a session of [`limit_all_sizes`].
 pub fn with_size_limit(expr: Expr, limited: &SessionState) -> Transformed<Expr> {
     let functions = limited.scalar_functions();
     match expr {
@@ -110,11 +118,15 @@ pub fn with_size_limit(expr: Expr, limited: &SessionState) -> Transformed<Expr> 
             Some(function) => Transformed::yes(function.call(vec![*binary.left, *binary.right])),
             None => Transformed::no(Expr::BinaryExpr(binary)),
         },
+        _ if matching::is_costly_match(&expr) => match functions.get(matching::name_for(&expr)) {
+            Some(function) => Transformed::yes(matching::as_call(expr, function)),
+            None => Transformed::no(expr),
+        },
         other => Transformed::no(other),
     }
 }
 
-/// Limits a call over deeply nested constants, before planning folds it.
+/// Limits a call over deeply nested constants, or a costly match of constants, before planning folds it.
 pub fn with_folding_limit(expr: Expr) -> Transformed<Expr> {
     match expr {
         Expr::ScalarFunction(mut call)
@@ -123,8 +135,12 @@ pub fn with_folding_limit(expr: Expr) -> Transformed<Expr> {
                 && call.args.iter().any(|arg| has_nested_calls(arg, UNCHECKED_DEPTH))
                 && !call.args.iter().any(Expr::any_column_refs) =>
         {
-            call.func = Arc::new(ScalarUDF::from(SizeLimited { plain: call.func, growth: Growth::Linear }));
+            call.func = Arc::new(SizeLimited::function(call.func, Growth::Linear));
             Transformed::yes(Expr::ScalarFunction(call))
+        }
+        _ if matching::is_costly_match(&expr) && matching::has_constant_texts(&expr) => {
+            let function = SizeLimited::function(matching::function(matching::name_for(&expr)), Growth::Linear);
+            Transformed::yes(matching::as_call(expr, &function))
         }
         other => Transformed::no(other),
     }
@@ -142,9 +158,14 @@ fn has_nested_calls(expr: &Expr, depth: usize) -> bool {
 struct SizeLimited {
     plain: Arc<ScalarUDF>,
     growth: Growth,
+    work: Option<Work>,
 }
 
 impl SizeLimited {
+    fn function(plain: Arc<ScalarUDF>, growth: Growth) -> ScalarUDF {
+        ScalarUDF::from(Self { work: Work::of(plain.name()), plain, growth })
+    }
+
     fn bytes_max(&self) -> usize {
         allowance::call_bytes().min(if self.growth.is_counted() { COUNTED_BYTES_MAX } else { usize::MAX })
     }
@@ -172,31 +193,40 @@ impl SizeLimited {
         let (mut results, mut made) = (Vec::<ArrayRef>::new(), 0.0);
         let mut parts = vec![(0, rows)];
         while let Some((start, length)) = parts.pop() {
-            let slice = |arg: &ColumnarValue| match arg {
-                ColumnarValue::Array(values) => ColumnarValue::Array(values.slice(start, length)),
-                ColumnarValue::Scalar(_) => arg.clone(),
-            };
-            let args: Vec<_> = call.args.iter().map(slice).collect();
+            check_cancelled()?;
+            let part = part_of(&call, start, length);
             if length == 1 {
-                self.check_row(&args, returns, bytes_max)?;
-            } else if self.growth.bytes(&args, length, returns)? > self.bytes_max() as f64 {
+                self.check_row(&part.args, returns, bytes_max)?;
+            } else if self.growth.bytes(&part.args, length, returns)? > self.bytes_max() as f64 {
                 parts.extend([(start + length / 2, length - length / 2), (start, length / 2)]);
                 continue;
             }
-            let part = ScalarFunctionArgs {
-                args,
-                arg_fields: call.arg_fields.clone(),
-                number_rows: length,
-                return_field: Arc::clone(&call.return_field),
-                config_options: Arc::clone(&call.config_options),
-            };
-            let result = self.plain.inner().invoke_with_args(part)?.into_array(length)?;
+            let result = self.invoke_in_steps(part)?.into_array(length)?;
             made += held_bytes(&result);
             if made > bytes_max {
                 return Err(self.too_large(made * rows as f64 / (start + length) as f64, rows));
             }
             results.push(result);
         }
+        Ok(ColumnarValue::Array(concat(&results.iter().map(AsRef::as_ref).collect::<Vec<_>>())?))
+    }
+
+    /// Calls the function, and checks for cancellation before each part of a batch that takes long.
+    fn invoke_in_steps(&self, call: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        check_cancelled()?;
+        let has_rows = call.args.iter().any(|arg| matches!(arg, ColumnarValue::Array(_)));
+        let parts = match self.work {
+            Some(work) => work.parts(self.name(), &call.args, if has_rows { call.number_rows } else { 1 })?,
+            None => Vec::new(),
+        };
+        if parts.is_empty() {
+            return self.plain.inner().invoke_with_args(call);
+        }
+        let compute = |(start, length): (usize, usize)| -> DfResult<ArrayRef> {
+            check_cancelled()?;
+            self.plain.inner().invoke_with_args(part_of(&call, start, length))?.into_array(length)
+        };
+        let results = parts.into_iter().map(compute).collect::<DfResult<Vec<_>>>()?;
         Ok(ColumnarValue::Array(concat(&results.iter().map(AsRef::as_ref).collect::<Vec<_>>())?))
     }
 
@@ -209,13 +239,28 @@ impl SizeLimited {
     }
 }
 
+/// Returns the call for some of the rows.
+fn part_of(call: &ScalarFunctionArgs, start: usize, length: usize) -> ScalarFunctionArgs {
+    let slice = |arg: &ColumnarValue| match arg {
+        ColumnarValue::Array(values) => ColumnarValue::Array(values.slice(start, length)),
+        ColumnarValue::Scalar(_) => arg.clone(),
+    };
+    ScalarFunctionArgs {
+        args: call.args.iter().map(slice).collect(),
+        arg_fields: call.arg_fields.clone(),
+        number_rows: length,
+        return_field: Arc::clone(&call.return_field),
+        config_options: Arc::clone(&call.config_options),
+    }
+}
+
 impl ScalarUDFImpl for SizeLimited {
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
         // Constant arguments make one value even for a batch without rows.
-        let (rows, plain) = (call.number_rows.max(1), self.plain.inner());
+        let rows = call.number_rows.max(1);
         let bytes = self.growth.bytes(&call.args, rows, call.return_type())?;
         if bytes <= self.bytes_max() as f64 {
-            return plain.invoke_with_args(call);
+            return self.invoke_in_steps(call);
         }
         if self.growth.is_counted() {
             return Err(self.too_large(bytes, rows));
@@ -228,7 +273,7 @@ impl ScalarUDFImpl for SizeLimited {
         let bytes_max = self.bytes_max() as f64 + call.args.iter().map(held).fold(0.0, f64::max);
         if bytes <= bytes_max {
             // A function such as `encode` makes more than it is given, and the next call would take that as given.
-            let result = plain.invoke_with_args(call)?;
+            let result = self.invoke_in_steps(call)?;
             let made = held(&result);
             return if made > bytes_max { Err(self.too_large(made, rows)) } else { Ok(result) };
         }
@@ -236,7 +281,7 @@ impl ScalarUDFImpl for SizeLimited {
             return self.invoke_in_parts(call, bytes_max);
         }
         self.check_row(&call.args, call.return_type(), bytes_max)?;
-        let result = plain.invoke_with_args(call)?;
+        let result = self.invoke_in_steps(call)?;
         // A constant is copied for each row later.
         let bytes = argument_bytes(&result, rows);
         if bytes > bytes_max { Err(self.too_large(bytes, rows)) } else { Ok(result) }
@@ -282,7 +327,7 @@ impl ScalarUDFImpl for SizeLimited {
 
     fn with_updated_config(&self, config: &datafusion::config::ConfigOptions) -> Option<ScalarUDF> {
         let plain = Arc::new(self.plain.inner().with_updated_config(config)?);
-        Some(ScalarUDF::from(Self { plain, growth: self.growth }))
+        Some(Self::function(plain, self.growth))
     }
 
     fn is_strict(&self) -> bool {

@@ -9,6 +9,7 @@ use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use regex::Regex;
 use shoal_arrow::allowance;
+use shoal_arrow::cancellation::check_cancelled;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
@@ -81,7 +82,7 @@ fn each_pair(args: &[ArrayRef], measure: fn(&str, &str) -> DfResult<f64>) -> DfR
                 other.len()
             )
         }
-        (Some(one), Some(other)) => measure(one, other).map(Some),
+        (Some(one), Some(other)) => check_cancelled().and_then(|()| measure(one, other)).map(Some),
         _ => Ok(None),
     };
     Ok(Arc::new(texts(args, 0)?.iter().zip(texts(args, 1)?).map(measure).collect::<DfResult<Float64Array>>()?))
@@ -108,12 +109,14 @@ fn regexp_split(args: &[ArrayRef], _: &DataType) -> DfResult<ArrayRef> {
             lists.append_null();
             continue;
         };
+        check_cancelled()?;
         let regex = match compiled.take().filter(|regex| regex.as_str() == pattern) {
             Some(regex) => regex,
             None => Regex::new(pattern).map_err(|error| exec_datafusion_err!("{error}"))?,
         };
         let mut start = 0;
         for found in regex.find_iter(text) {
+            check_cancelled()?;
             if !found.is_empty() || start < found.start() && found.start() < text.len() {
                 lists.values().append_value(&text[start..found.start()]);
                 start = found.end();

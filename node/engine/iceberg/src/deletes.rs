@@ -9,6 +9,7 @@ use arrow::datatypes::{DataType, Int64Type};
 use bytes::Bytes;
 use parquet::arrow::ProjectionMask;
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
+use shoal_arrow::parquet_footer::read_arrow_footer;
 
 use crate::avro::DecodeResult;
 
@@ -56,7 +57,8 @@ impl DeletedRows {
 
 /// Reads a position delete file. Returns `None` if it has more than `runs_max` runs.
 pub(crate) fn parse_positions(bytes: Bytes, runs_max: usize) -> DecodeResult<Option<Positions>> {
-    let builder = ParquetRecordBatchReaderBuilder::try_new(bytes).map_err(|error| error.to_string())?;
+    let footer = read_arrow_footer(&bytes, Default::default()).map_err(|error| error.to_string())?;
+    let builder = ParquetRecordBatchReaderBuilder::new_with_metadata(bytes, footer);
     let columns = ProjectionMask::columns(builder.parquet_schema(), ["file_path", "pos"]);
     let (mut positions, mut count) = (Positions::new(), 0);
     for batch in builder.with_projection(columns).build().map_err(|error| error.to_string())? {

@@ -22,6 +22,7 @@ mod nan_constants;
 mod null_offsets;
 mod operands;
 mod overflow;
+mod planning_budget;
 mod raising_terms;
 mod range_frames;
 mod range_overflow;
@@ -48,9 +49,11 @@ pub use time_texts::cast_time_texts;
 use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::LogicalPlan;
 
+use self::planning_budget::within_budget;
+
 /// Applies the analyzer rules to an unoptimized plan.
 pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    let plan = convert_types(plan)?;
+    let plan = convert_types(within_budget(plan)?)?;
     let plan = lateral_unnest::analyze(plan)?;
     let plan = keep_order::analyze(plan)?;
     let plan = intersect_except_all::analyze(plan)?;
@@ -65,16 +68,16 @@ pub fn analyze(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let plan = round_casts::analyze(plan)?;
     let plan = try_casts::analyze(plan)?;
     let plan = range_overflow::analyze(plan)?;
-    size_limits::analyze(decorrelate::analyze(plan)?)
+    size_limits::analyze(within_budget(decorrelate::analyze(plan)?)?)
 }
 
 /// Applies only the rules that do not depend on a dialect, for a front end that has its own casts and order of rows.
 pub fn analyze_without_dialect(plan: LogicalPlan) -> DfResult<LogicalPlan> {
-    let plan = lateral_unnest::analyze(plan)?;
+    let plan = lateral_unnest::analyze(within_budget(plan)?)?;
     let plan = intersect_except_all::analyze(plan)?;
     let plan = overflow::analyze(plan)?;
     let plan = nan_constants::analyze(plan)?;
     let plan = try_casts::analyze(plan)?;
     let plan = range_overflow::analyze(plan)?;
-    size_limits::analyze(decorrelate::analyze(plan)?)
+    size_limits::analyze(within_budget(decorrelate::analyze(plan)?)?)
 }

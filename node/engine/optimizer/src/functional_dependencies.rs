@@ -24,6 +24,7 @@ use datafusion::logical_expr::utils::{grouping_set_to_exprlist, passthrough_fiel
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::sql::sqlparser::ast::TableFactor;
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_arrow::walk::WalkPlan;
 
 const REPLACE_DISTINCT: &str = "replace_distinct_aggregate";
@@ -94,10 +95,12 @@ impl RelationPlanner for CorrectDependencies {
         if IS_DELEGATING.replace(false) {
             return Ok(RelationPlanning::Original(Box::new(relation)));
         }
+        check_cancelled()?;
         IS_DELEGATING.set(true);
         let plan = context.plan(relation);
         IS_DELEGATING.set(false);
         let plan = plan?;
+        check_cancelled()?;
         let plan = if plan.schema().functional_dependencies().is_empty() { plan } else { correct(plan)?.data };
         Ok(RelationPlanning::Planned(Box::new(PlannedRelation::new(plan, None))))
     }

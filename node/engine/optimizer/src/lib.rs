@@ -14,6 +14,7 @@
 //! | `analyzer` | corrects logical plans; see [`analyze`] |
 //! | `barriers` | keeps conditions away from rows that are gone; see [`BARRIER_COLUMN`] |
 //! | `bounded_inlining` | keeps filters from growing as they move down; see [`BoundedInlining`] |
+//! | `bounded_merging` | keeps merged projections shallow; see [`BoundedMerging`] |
 //! | `columnless_terms` | keeps constant conditions above totals |
 //! | `field_access` | plans `s.field` and `m[key]`; see [`FieldAccessPlanner`] |
 //! | `functional_dependencies` | removes false keys of aggregates; see [`CorrectDependencies`] |
@@ -21,6 +22,7 @@
 //! | `lambda_variables` | keeps the variables of lambdas apart from columns; see [`RenumberLambdaVariables`] |
 //! | `long_conditions` | keeps planning fast for long filters; see [`ReshapeLongConditions`] |
 //! | `merged_rows` | types the columns of set operations and `VALUES`; see [`MergedRowsPlanner`] |
+//! | `nested_expressions` | keeps nested expressions from doubling; see [`BoundNestedExpressions`] |
 //! | `push_filters` | pushes filters into scans where that is safe; see [`PushFilters`] |
 //! | `samples` | plans `TABLESAMPLE`; see [`expand_samples`] |
 //! | `shared_rows` | computes rows once for several readers; see [`SharedRows`] |
@@ -35,6 +37,7 @@
 mod analyzer;
 mod barriers;
 mod bounded_inlining;
+mod bounded_merging;
 mod columnless_terms;
 mod field_access;
 mod functional_dependencies;
@@ -43,6 +46,7 @@ mod join_order;
 mod lambda_variables;
 mod long_conditions;
 mod merged_rows;
+mod nested_expressions;
 mod push_filters;
 mod samples;
 mod shared_rows;
@@ -57,12 +61,14 @@ pub use analyzer::{
 };
 pub use barriers::BARRIER_COLUMN;
 pub use bounded_inlining::BoundedInlining;
+pub use bounded_merging::BoundedMerging;
 pub use field_access::FieldAccessPlanner;
 pub use functional_dependencies::CorrectDependencies;
 pub use join_order::JoinOrder;
 pub use lambda_variables::RenumberLambdaVariables;
 pub use long_conditions::ReshapeLongConditions;
 pub use merged_rows::MergedRowsPlanner;
+pub use nested_expressions::{BoundNestedExpressions, with_typing_barriers};
 pub use push_filters::PushFilters;
 pub use samples::{expand_samples, hash_sampled_rows};
 pub use shared_rows::SharedRows;

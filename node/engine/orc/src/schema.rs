@@ -4,12 +4,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Fields, IntervalUnit, TimeUnit};
+use shoal_types::limits::TYPE_DEPTH_MAX;
 
 use crate::error::{OrcError, Result, damaged};
 use crate::messages::Type;
-
-/// Types nest at most this deep, since readers recurse.
-const DEPTH_MAX: usize = 32;
 
 /// A file has at most this many columns, with the nested ones.
 const COLUMNS_MAX: usize = 100_000;
@@ -60,8 +58,9 @@ impl ColumnType {
     }
 
     fn at(id: usize, depth: usize, types: &[Type], has_instants: bool) -> Result<Self> {
-        if depth > DEPTH_MAX {
-            return Err(OrcError::Unsupported(format!("types that nest more than {DEPTH_MAX} deep")));
+        // The root is the struct of all columns.
+        if depth > TYPE_DEPTH_MAX + 1 {
+            return Err(OrcError::Unsupported(format!("types that nest more than {TYPE_DEPTH_MAX} levels deep")));
         }
         let stored = types.get(id).ok_or_else(|| damaged("a type is missing"))?;
         let (mut children, mut end) = (Vec::new(), id + 1);

@@ -30,6 +30,8 @@ use datafusion::sql::sqlparser::ast::{
     Distinct, Expr, GroupByExpr, Ident, OrderByKind, Query, Select, SelectItem, SetExpr, SetOperator, SetQuantifier,
     Statement as SqlStatement, TableFactor,
 };
+use shoal_arrow::cancellation::check_cancelled;
+use shoal_arrow::error::planning_error;
 use shoal_arrow::error::source_position;
 use shoal_types::{Error, ErrorCode, Result};
 
@@ -53,7 +55,10 @@ pub fn bind_names(statement: &mut Statement, tables: &ColumnsByTable, is_aggrega
     let SqlStatement::Query(query) = statement.as_mut() else { return Ok(()) };
     let mut resolver = Binder { tables, is_aggregate, common: Vec::new(), scopes: Vec::new(), unnamed: 0, copied: 0 };
     resolver.query(query)?;
-    if resolver.copied > 0 { limits::check(query) } else { Ok(()) }
+    if resolver.copied > 0 {
+        limits::check(query)?;
+    }
+    crate::growth::bound_growth(query)
 }
 
 struct Binder<'a> {
@@ -158,6 +163,7 @@ impl Binder<'_> {
         let has_fields = columns_expression::expand_select_list(&mut select.projection, &self.scopes)?;
         asof::hide(&mut select.projection, self.scope());
         for item in &mut select.projection {
+            check_cancelled().map_err(planning_error)?;
             let copied = self.copied;
             self.item(item)?;
             if self.copied > copied {

@@ -22,11 +22,13 @@ mod yielding_macros;
 use datafusion::sql::parser::Statement;
 use shoal_types::Result;
 
+pub(crate) use self::duplicate_aggregates::is_aggregate;
 pub(crate) use self::exact_numbers::{as_decimal, number_literal, with_point};
 pub(crate) use self::function_macros::{RULES, array_of_rows, unit_as_text};
 pub(crate) use self::interval_arithmetic::unwrap_counts;
 pub(crate) use self::json_rows::makes_rows_of_text;
 pub(crate) use self::output_names::name_outputs;
+pub(crate) use self::row_comparisons::values as row_values;
 pub(crate) use self::yielding_macros::{OTHER_NAMES, YIELDING_RULES};
 
 pub(crate) use table_functions::{SERIES_COLUMN, series};

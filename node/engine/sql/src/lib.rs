@@ -23,6 +23,7 @@
 //! | `keyword_names` | lets columns have the names of keywords that SQL does not reserve |
 //! | `syntax_error`, `foreign_clauses` | explain why a text does not parse |
 //! | `limits` | bounds the depth and size of a statement |
+//! | `copied_operands`, `growth` | keep rewrites and planning from growing exponentially |
 //! | `chains` | balances long chains of `AND`, `OR` and `UNION` |
 //! | `unsupported` | rewrites or refuses clauses that DataFusion would ignore |
 //! | `null_treatment` | gives `IGNORE NULLS` to the call that it belongs to |
@@ -49,6 +50,7 @@
 mod binder;
 mod chains;
 mod common_types;
+mod copied_operands;
 mod database_url;
 mod decimal_literals;
 mod desugar;
@@ -57,6 +59,7 @@ mod duration;
 mod exact_arithmetic;
 mod foreign_clauses;
 mod function_list;
+mod growth;
 mod hidden_columns;
 mod keyword_names;
 mod limits;

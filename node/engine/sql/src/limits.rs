@@ -6,28 +6,22 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Query, Select, SetExpr, TableFactor, Value, VisitMut, VisitorMut, With,
+    BinaryOperator, Expr, Query, Select, SetExpr, TableFactor, VisitMut, VisitorMut, With,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use shoal_arrow::type_limits;
+pub(crate) use shoal_types::limits::EXPRESSION_DEPTH_MAX;
+use shoal_types::limits::{MERGED_DEPTH_MAX, QUERY_DEPTH_MAX, TYPE_DEPTH_MAX};
 use shoal_types::{Error, Result};
 
 use crate::binder::normalize_name;
+use crate::chains;
 use crate::walk::{flow, walk};
-use crate::{chains, tree};
 
 /// The stack of a thread that plans or runs queries. Only the part that a query uses takes memory.
 pub const STACK_BYTES: usize = 64 << 20;
-
-/// How deep operators, calls and parentheses may nest in an expression, and types in a type.
-pub(crate) const EXPRESSION_DEPTH_MAX: usize = 500;
-
-/// How deep subqueries, joins and CTEs that read each other may nest.
-const QUERY_DEPTH_MAX: usize = 256;
-
-/// How deep the expressions of queries that read each other may nest together. The optimizer merges them.
-const MERGED_DEPTH_MAX: usize = 4_000;
 
 /// The recursion limit of the parser. It counts some levels twice.
 pub(crate) const PARSER_DEPTH_MAX: usize = 2 * EXPRESSION_DEPTH_MAX;
@@ -130,6 +124,8 @@ struct QuerySize {
 struct SizeMeter {
     size: QuerySize,
     expression_depth: usize,
+    /// For each open expression, how many literals of lists, structs and maps nest directly within each other there.
+    literal_depths: Vec<usize>,
     /// The depth within each open query, SELECT and table.
     depths: Vec<usize>,
     /// For each open SELECT, the depth of its own expressions and the merged depth of what it reads.
@@ -212,12 +208,13 @@ impl SizeMeter {
         if self.expression_depth > EXPRESSION_DEPTH_MAX {
             return Err(too_deep());
         }
-        if let Expr::Function(call) = expr
-            && tree::function_name(call).starts_with("arrow_")
-            && let [_, Expr::Value(name)] = tree::arguments(call)[..]
-            && matches!(&name.value, Value::SingleQuotedString(name) if parentheses(name) > EXPRESSION_DEPTH_MAX)
-        {
-            return Err(too_deep());
+        // The plan is checked for deep types too, but building it takes time in the cube of their depth.
+        let is_nested_literal =
+            matches!(expr, Expr::Array(_) | Expr::Dictionary(_) | Expr::Struct { .. } | Expr::Map(_));
+        let literal_depth = if is_nested_literal { self.literal_depths.last().unwrap_or(&0) + 1 } else { 0 };
+        self.literal_depths.push(literal_depth);
+        if literal_depth > TYPE_DEPTH_MAX {
+            return Err(type_limits::too_deep("a list, struct or map"));
         }
         self.check_counts()
     }
@@ -275,6 +272,7 @@ impl VisitorMut for SizeMeter {
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         self.expression_depth -= levels(expr);
+        self.literal_depths.pop();
         ControlFlow::Continue(())
     }
 }
@@ -301,15 +299,6 @@ fn height(body: &SetExpr) -> usize {
     height
 }
 
-/// Returns how deep the parentheses of a text nest.
-fn parentheses(text: &str) -> usize {
-    let depths = text.chars().scan(0_usize, |open, sign| {
-        *open = (*open + usize::from(sign == '(')).saturating_sub(usize::from(sign == ')'));
-        Some(*open)
-    });
-    depths.max().unwrap_or(0)
-}
-
 #[cfg(test)]
 mod tests {
     use crate::{Parameters, parse, parse_table_statement};
@@ -327,7 +316,6 @@ mod tests {
         assert!(refusal(&format!("SELECT 1{} +", "+1".repeat(100_000))).contains("found the end"));
         assert!(refusal(&format!("SELECT 1::INT{}", "[]".repeat(30_000))).contains("levels deep"));
         assert!(refusal(&format!("SELECT {}x", "NOT ".repeat(30_000))).contains("found NOT"));
-        assert!(refusal(&format!("SELECT arrow_cast(1, '{}')", "List(".repeat(30_000))).contains("levels deep"));
         assert!(refusal(&format!("{}SELECT 1", "EXPLAIN ".repeat(30_000))).contains("levels deep"));
         for link in [" EXCEPT SELECT 1", ", t", " JOIN t ON true", " |> WHERE true", " UNPIVOT (a FOR b IN (c))"] {
             assert!(refusal(&format!("SELECT 1 FROM t{}", link.repeat(3_000))).contains("levels of"), "{link}");

@@ -113,6 +113,8 @@ pub enum TableAction {
         is_forced: bool,
         is_dry_run: bool,
     },
+    /// VACUUM … PURGE: deletes all earlier versions, with their log.
+    Purge,
     History {
         limit: Option<u64>,
     },

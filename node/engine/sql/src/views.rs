@@ -14,12 +14,13 @@ use datafusion::sql::sqlparser::tokenizer::Span;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, QuerySource, Result};
 
+use crate::limits;
 use crate::macros::MacroExpansion;
 use crate::parameters::Parameters;
 use crate::table_name::{is_bare, normalized_path};
 use crate::table_refs::table_refs;
 use crate::table_statement::{QueryPart, alias, call, cast, derived_table, parse_table_statement, select, text};
-use crate::walk::walk;
+use crate::walk::{count_expressions, walk};
 
 /// The most views below each other.
 const DEPTH_MAX: usize = 24;
@@ -46,7 +47,10 @@ pub fn inline_views(statement: &mut Statement, views: &Views, macros: &mut Macro
     if views.is_empty() {
         return Ok(());
     }
-    walk(statement, &mut Inliner { views, macros, open: Vec::new(), uses: 0, named_queries: Vec::new() })
+    walk(
+        statement,
+        &mut Inliner { views, macros, open: Vec::new(), uses: 0, expressions: 0, named_queries: Vec::new() },
+    )
 }
 
 struct Inliner<'a, 'b> {
@@ -55,6 +59,8 @@ struct Inliner<'a, 'b> {
     /// For each table that the walk is in, the name of its view if it was one.
     open: Vec<Option<Vec<String>>>,
     uses: usize,
+    /// The expressions of all uses so far.
+    expressions: usize,
     /// For each query that the walk is in, the names of its WITH clause.
     named_queries: Vec<BTreeSet<String>>,
 }
@@ -82,6 +88,8 @@ impl Inliner<'_, '_> {
             ViewBody::InSession(source) => self.defined_query(source, &path.join("."))?,
             ViewBody::Rows { columns, rows } => constant_query(columns, rows),
         };
+        self.expressions += count_expressions(&query);
+        limits::check_expressions(self.expressions)?;
         // Positions in the view's text mean nothing in the statement's.
         walk(&mut query, &mut ForgetPositions)?;
         let last = Ident::with_quote('"', path.last().cloned().unwrap_or_default());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::ipc::CompressionType;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
-use shoal_exec::operators::Cancellation;
+use shoal_arrow::cancellation::Cancellation;
 use shoal_ports::{
     CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, LiveCompute, Planning, Programs, RemoteStores,
     SourceDescription, TableCompute, TableDelivery, TaskIo, UntypedMessage,
@@ -43,13 +43,14 @@ impl Compute for Engine {
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
         if source.front_end == ScriptJob::FRONT_END {
-            return self
-                .spawn(async move { plan_script(&worker.planner, &source, task_memory_bytes, &planning).await });
+            return self.spawn_planning(async move {
+                plan_script(&worker.planner, &source, task_memory_bytes, &planning).await
+            });
         }
         let is_commit = is_commit(&source);
         let plan = async move { plan_source(&worker.planner, source, task_memory_bytes, &planning).await }.boxed();
         if !is_commit {
-            return self.spawn(plan);
+            return self.spawn_planning(plan);
         }
         // A commit that has begun goes on if its job is cancelled, since it may have taken some of its steps.
         self.spawn(async {
@@ -64,7 +65,7 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<SourceDescription>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { worker.planner.describe_source(&source, detail, &planning).await })
+        self.spawn_planning(async move { worker.planner.describe_source(&source, detail, &planning).await })
     }
 
     fn answer(
@@ -73,7 +74,7 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<UntypedMessage>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { worker.planner.answer(request, &planning).await })
+        self.spawn_planning(async move { worker.planner.answer(request, &planning).await })
     }
 
     fn plan_delivery(
@@ -82,7 +83,9 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { plan_delivery(&worker.planner, delivery, MissingTable::Create, &planning).await })
+        self.spawn_planning(
+            async move { plan_delivery(&worker.planner, delivery, MissingTable::Create, &planning).await },
+        )
     }
 
     fn plan_program(
@@ -92,7 +95,7 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { worker.planner.plan_program(&job, &options, planning).await })
+        self.spawn_planning(async move { worker.planner.plan_program(&job, &options, planning).await })
     }
 
     fn remote(&self) -> Option<Arc<dyn RemoteStores>> {
@@ -129,7 +132,7 @@ impl Compute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<CommitSearch>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { find_commit(&worker.planner, &source, since_ms, &planning).await })
+        self.spawn_planning(async move { find_commit(&worker.planner, &source, since_ms, &planning).await })
     }
 
     fn calls_programs(&self, source: &QuerySource) -> bool {
@@ -158,7 +161,7 @@ impl Compute for Engine {
     }
 
     fn tables(&self, sql: String) -> BoxFuture<'static, Result<Vec<String>>> {
-        self.spawn(async move { Ok(tables_of(&sql)) })
+        self.spawn_planning(async move { Ok(tables_of(&sql)) })
     }
 
     fn learn(&self, query: &Query, failure: &Error) -> bool {
@@ -258,10 +261,12 @@ impl TableCompute for Engine {
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { plan_delivery(&worker.planner, delivery, MissingTable::Refuse, &planning).await })
+        self.spawn_planning(
+            async move { plan_delivery(&worker.planner, delivery, MissingTable::Refuse, &planning).await },
+        )
     }
 
     fn purge_expired(&self, table: String, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<()>> {
-        self.spawn(async move { purge_expired(&table, &planning).await })
+        self.spawn_planning(async move { purge_expired(&table, &planning).await })
     }
 }

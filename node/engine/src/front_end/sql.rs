@@ -14,6 +14,7 @@ use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 use datafusion::sql::parser::Statement;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::async_method;
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_arrow::error::external;
 use shoal_optimizer::{
     MergedRowsPlanner, analyze, compute_in_zone, expand_samples, hash_sampled_rows, show_in_zone, volatile,
@@ -31,6 +32,7 @@ use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, JobTerms, PlannerVersion, QuerySource, Result};
 
 use super::exact_arithmetic::{Quotients, with_bare_numerics, with_plain_types};
+use super::merge_clause::compute_merge_clause;
 use super::text_casts::read_cast_texts;
 use super::{FrontEnd, IcebergOptions, ParsedQuery, RowUse, TableRequest};
 use crate::catalog::CatalogFacts;
@@ -288,6 +290,8 @@ impl SqlQuery {
             let exact = self.plan_statement(exact, merges_rows, session).await;
             plan = with_plain_types(exact, plan, self.quotients, self.planner_version, session);
         }
+        // The plain plan stands in for an exact one that has failed, but not for one that was cancelled.
+        check_cancelled()?;
         if self.quotients == Quotients::Created { with_bare_numerics(plan?, session) } else { plan }
     }
 
@@ -302,6 +306,7 @@ impl SqlQuery {
         let merging = merges_rows.then(|| MergedRowsPlanner::session(planning)).transpose()?;
         let plan = merging.as_deref().unwrap_or(planning).statement_to_plan(statement).await?;
         let plan = if merges_rows { MergedRowsPlanner::finish(plan)? } else { plan };
+        let plan = if self.assigns { compute_merge_clause(plan)? } else { plan };
         let plan = crate::postgres::apply_declared_types(plan)?;
         let plan = volatile::draw_once(if self.has_samples { expand_samples(plan)? } else { plan })?;
         if let Some(references) = session.config().get_extension::<super::OuterReferences>() {

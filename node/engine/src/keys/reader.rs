@@ -18,8 +18,9 @@ use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions};
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::arrow::{ParquetRecordBatchStreamBuilder, ProjectionMask};
 use parquet::errors::ParquetError;
-use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader};
+use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData};
 use serde_json::Value;
+use shoal_arrow::parquet_footer::fetch_footer;
 use shoal_delta::{DataFile, DeltaLog};
 use shoal_ports::TableStore;
 use shoal_sql::TableName;
@@ -288,17 +289,23 @@ struct FileBytes {
     file: Arc<FileSnapshot>,
 }
 
+impl FileBytes {
+    async fn read(&self, range: Range<u64>) -> Result<Bytes, ParquetError> {
+        self.store.read(&self.file, range).await.map_err(|error| ParquetError::External(error.into()))
+    }
+}
+
 impl AsyncFileReader for FileBytes {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, Result<Bytes, ParquetError>> {
-        async move { self.store.read(&self.file, range).await.map_err(|error| ParquetError::External(error.into())) }
-            .boxed()
+        self.read(range).boxed()
     }
 
     fn get_metadata<'a>(
         &'a mut self,
         _: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, Result<Arc<ParquetMetaData>, ParquetError>> {
-        let bytes = self.file.bytes;
-        async move { ParquetMetaDataReader::new().load_and_finish(self, bytes).await.map(Arc::new) }.boxed()
+        let file = &*self;
+        let read = move |range| file.read(range);
+        async move { fetch_footer(file.file.bytes, None, PageIndexPolicy::Skip, read).await.map(Arc::new) }.boxed()
     }
 }

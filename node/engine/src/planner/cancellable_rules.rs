@@ -2,36 +2,37 @@
 //!
 //! Planning can be aborted only where it yields, and the optimizers never do. So each rule first checks a flag.
 
-use std::future::Future;
 use std::sync::Arc;
 
-use datafusion::common::Result as DfResult;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
+use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawAggregateExpr, RawBinaryExpr, RawScalarExpr};
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::{PhysicalOptimizerContext, PhysicalOptimizerRule};
 use datafusion::physical_plan::ExecutionPlan;
-use shoal_arrow::error::external;
-use shoal_exec::operators::Cancellation;
-use shoal_types::{Error, Result};
+use shoal_arrow::cancellation::check_cancelled;
 
 type LogicalRule = Arc<dyn OptimizerRule + Send + Sync>;
 type PhysicalRule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
-tokio::task_local! {
-    /// The flag of the work that is being polled. Sessions and their rules outlive a query, so they cannot hold it.
-    static CANCELLATION: Cancellation;
-}
+/// Fails once the query is cancelled, while DataFusion turns its SQL into a plan. It must be the first planner.
+#[derive(Debug)]
+pub(crate) struct CancellablePlanner;
 
-/// Runs `work` so that the planning in it stops once `cancellation` is set.
-pub fn cancellable<F: Future>(cancellation: Cancellation, work: F) -> impl Future<Output = F::Output> {
-    CANCELLATION.scope(cancellation, work)
-}
+impl ExprPlanner for CancellablePlanner {
+    fn plan_binary_op(&self, expr: RawBinaryExpr, _: &DFSchema) -> DfResult<PlannerResult<RawBinaryExpr>> {
+        check_cancelled().map(|()| PlannerResult::Original(expr))
+    }
 
-/// Fails if the current work is cancelled. Call it between the long steps of planning.
-pub(crate) fn check_cancelled() -> Result<()> {
-    if CANCELLATION.try_with(Cancellation::is_cancelled).unwrap_or(false) { Err(Error::Cancelled) } else { Ok(()) }
+    fn plan_scalar(&self, expr: RawScalarExpr, _: &DFSchema) -> DfResult<PlannerResult<RawScalarExpr>> {
+        check_cancelled().map(|()| PlannerResult::Original(expr))
+    }
+
+    fn plan_aggregate(&self, expr: RawAggregateExpr) -> DfResult<PlannerResult<RawAggregateExpr>> {
+        check_cancelled().map(|()| PlannerResult::Original(expr))
+    }
 }
 
 /// Wraps an optimizer rule, and fails instead of applying it once the query is cancelled.
@@ -60,14 +61,14 @@ impl OptimizerRule for CancellableRule<LogicalRule> {
     }
 
     fn rewrite(&self, plan: LogicalPlan, config: &dyn OptimizerConfig) -> DfResult<Transformed<LogicalPlan>> {
-        check_cancelled().map_err(external)?;
+        check_cancelled()?;
         self.0.rewrite(plan, config)
     }
 }
 
 impl PhysicalOptimizerRule for CancellableRule<PhysicalRule> {
     fn optimize(&self, plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> DfResult<Arc<dyn ExecutionPlan>> {
-        check_cancelled().map_err(external)?;
+        check_cancelled()?;
         self.0.optimize(plan, config)
     }
 
@@ -76,7 +77,7 @@ impl PhysicalOptimizerRule for CancellableRule<PhysicalRule> {
         plan: Arc<dyn ExecutionPlan>,
         context: &dyn PhysicalOptimizerContext,
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
-        check_cancelled().map_err(external)?;
+        check_cancelled()?;
         self.0.optimize_with_context(plan, context)
     }
 

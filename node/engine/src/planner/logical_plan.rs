@@ -9,6 +9,7 @@ use datafusion::execution::context::SQLOptions;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::LogicalPlan;
 use shoal_arrow::error::planning_error;
+use shoal_arrow::type_limits::check_schema;
 use shoal_database::DatabaseTable;
 use shoal_optimizer::volatile;
 use shoal_sql::ONLY_QUERIES;
@@ -253,7 +254,7 @@ fn planning_seed(query: &PreparedQuery, source: &ByteSource) -> u64 {
     })
 }
 
-/// Refuses a plan that would change something, or that has no columns.
+/// Refuses a plan that would change something, that has no columns, or whose columns nest too deep.
 fn check_is_query(plan: &LogicalPlan) -> Result<()> {
     let read_only = SQLOptions::new().with_allow_ddl(false).with_allow_dml(false).with_allow_statements(false);
     if read_only.verify_plan(plan).is_err() {
@@ -262,5 +263,5 @@ fn check_is_query(plan: &LogicalPlan) -> Result<()> {
     if plan.schema().fields().is_empty() {
         return Err(Error::invalid("the query gives no columns", "name some after SELECT"));
     }
-    Ok(())
+    check_schema(plan.schema().as_arrow())
 }

@@ -25,6 +25,9 @@ use shoal_arrow::walk::Walk;
 /// Shorter chains stay whole, since a join above a split does not know how many rows it gets.
 const STEPS_MAX: usize = 32;
 
+/// An aggregate without groups that has more results is split from the steps above it.
+const TOTALS_MAX: usize = 48;
+
 /// Finding the type of nested calls takes time in the cube of their depth.
 const MERGED_DEPTH_MAX: usize = 24;
 
@@ -47,10 +50,35 @@ pub fn split_deep_projections(plan: LogicalPlan) -> DfResult<LogicalPlan> {
 /// Splits the chains of an optimized plan.
 pub(super) fn split_long_chains(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let split = |input| Ok(if has_steps(&input, STEPS_MAX) { split_above(input) } else { Transformed::no(input) });
-    plan.transform_up(|node| {
-        if has_steps(&node, STEPS_MAX + 1) { node.map_children(split) } else { Ok(Transformed::no(node)) }
-    })
-    .data()
+    split_above_totals(plan)?
+        .transform_up(|node| {
+            if has_steps(&node, STEPS_MAX + 1) { node.map_children(split) } else { Ok(Transformed::no(node)) }
+        })
+        .data()
+}
+
+/// Each result of an aggregate without groups is a known constant, and a physical projection goes through all of its
+/// expressions for each constant. `SUMMARIZE` has ten results for a column. Below a join, the row count matters more.
+fn split_above_totals(plan: LogicalPlan) -> DfResult<LogicalPlan> {
+    let is_wide = |node: &LogicalPlan| matches!(node, LogicalPlan::Aggregate(it) if it.group_expr.is_empty() && it.aggr_expr.len() > TOTALS_MAX);
+    if !successors(Some(&plan), only_input).skip(1).any(is_wide) {
+        return Ok(plan);
+    }
+    let split = |input: LogicalPlan| match is_wide(&input) {
+        true => {
+            let node = LogicalPlan::Extension(Extension { node: Arc::new(ClearEquivalencesNode { input }) });
+            Ok(Transformed::new(node, true, TreeNodeRecursion::Stop))
+        }
+        false => Ok(Transformed::no(input)),
+    };
+    plan.transform_down(split).data()
+}
+
+fn only_input<'p>(node: &&'p LogicalPlan) -> Option<&'p LogicalPlan> {
+    match node.inputs()[..] {
+        [input] => Some(input),
+        _ => None,
+    }
 }
 
 fn split_above(input: LogicalPlan) -> Transformed<LogicalPlan> {
@@ -74,11 +102,7 @@ fn has_steps(plan: &LogicalPlan, steps: usize) -> bool {
 
 /// DataFusion would drop a sort below a split, since nothing above is known to keep its order.
 fn may_be_sorted(plan: &LogicalPlan) -> bool {
-    let mut below = successors(Some(plan), |node| match node.inputs()[..] {
-        [input] => Some(input),
-        _ => None,
-    });
-    below.any(|node| matches!(node, LogicalPlan::Sort(_)))
+    successors(Some(plan), only_input).any(|node| matches!(node, LogicalPlan::Sort(_)))
 }
 
 /// The place of a split.

@@ -5,9 +5,12 @@ use std::sync::Arc;
 
 use arrow::array::StringArray;
 use arrow::datatypes::{DataType, FieldRef, Fields, Schema};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use parquet::arrow::parquet_to_arrow_schema;
-use parquet::file::metadata::{FooterTail, ParquetMetaDataReader};
+use parquet::errors::ParquetError;
+use parquet::file::metadata::PageIndexPolicy;
+use shoal_arrow::error::find_mesh_error;
+use shoal_arrow::parquet_footer::fetch_footer;
 use shoal_arrow::type_names::sql_type_name;
 use shoal_delta::{DataFile, Isolation, partition_value, storable_type};
 use shoal_formats::hive::partition_pairs;
@@ -132,12 +135,12 @@ fn holds(declared: &DataType, stored: &DataType) -> bool {
 async fn read_footer(request: &StatementRequest<'_>, file: &StoredFile) -> Result<(u64, Schema)> {
     let store = SnapshotStore::new([], ByteSource::Planning(Arc::clone(request.catalog.planning)));
     let snapshot = FileSnapshot::new(file.file.clone())?;
-    let no_parquet = || Error::invalid(format!("'{}' is no Parquet file", file.file.name), "move it out of the folder");
-    let end = file.bytes.checked_sub(8).ok_or_else(no_parquet)?;
-    let tail = FooterTail::try_from(&store.read(&snapshot, end..file.bytes).await?[..]).map_err(|_| no_parquet())?;
-    let start = end.checked_sub(tail.metadata_length() as u64).ok_or_else(no_parquet)?;
-    let footer =
-        ParquetMetaDataReader::decode_metadata(&store.read(&snapshot, start..end).await?).map_err(|_| no_parquet())?;
-    let columns = parquet_to_arrow_schema(footer.file_metadata().schema_descr(), None).map_err(|_| no_parquet())?;
+    let unreadable = |error: ParquetError| {
+        let what = format!("'{}' is no Parquet file that can be read: {error}", file.file.name);
+        find_mesh_error(&error.into()).unwrap_or_else(|| Error::invalid(what, "move it out of the folder"))
+    };
+    let read = |range| store.read(&snapshot, range).map_err(|error| ParquetError::External(error.into()));
+    let footer = fetch_footer(file.bytes, None, PageIndexPolicy::Skip, read).await.map_err(unreadable)?;
+    let columns = parquet_to_arrow_schema(footer.file_metadata().schema_descr(), None).map_err(unreadable)?;
     Ok((footer.row_groups().iter().map(|group| group.num_rows().unsigned_abs()).sum(), columns))
 }

@@ -89,6 +89,7 @@ pub(super) async fn plan(
         TableAction::Vacuum { retain_ms, is_forced, is_dry_run } => {
             Box::pin(vacuum::plan(request, *retain_ms, *is_forced, *is_dry_run)).await
         }
+        TableAction::Purge => Box::pin(vacuum::purge(request)).await,
         TableAction::History { limit } => history::plan(request, *limit).await,
         TableAction::ShowCreate => show_create::plan(request).await,
         TableAction::CreateLive(create) => Box::pin(create_live::plan(request, create)).await,

@@ -87,7 +87,7 @@ pub(super) async fn check_allowed(catalog: &Catalog<'_>, statement: &TableStatem
         TableAction::Copy(_) if is_temporary => "COPY",
         _ if !catalog.is_in_transaction() => return Ok(()),
         TableAction::Optimize(_) => "OPTIMIZE",
-        TableAction::Vacuum { .. } => "VACUUM",
+        TableAction::Vacuum { .. } | TableAction::Purge => "VACUUM",
         TableAction::Repair { .. } => "FSCK",
         _ if catalog.live(&name.folder).await?.is_some() => OF_STREAMS,
         _ => return Ok(()),

@@ -4,10 +4,15 @@ use std::sync::Arc;
 
 use arrow::array::{Int64Array, StringArray};
 use shoal_arrow::wall_clock;
+use shoal_delta::{Isolation, Transaction};
+use shoal_ports::StoredFile;
 use shoal_types::{Error, ErrorCode, JobPlan, Result};
+use uuid::Uuid;
 
 use super::request::{StatementRequest, batch};
 use super::undrop::delete_expired;
+use crate::catalog::CatalogTable;
+use crate::catalog::scratch::scratch_root;
 
 pub(super) async fn plan(
     request: &StatementRequest<'_>,
@@ -48,6 +53,30 @@ pub(super) async fn plan(
         files = table.log.vacuum(&table.snapshot, &files).await?;
         delete_expired(&table.log).await;
     }
+    list_files(request, &files)
+}
+
+/// `VACUUM … PURGE`: leaves nothing of the table but its present rows.
+pub(super) async fn purge(request: &StatementRequest<'_>) -> Result<JobPlan> {
+    let CatalogTable { log, snapshot } = request.catalog.table(request.name).await?;
+    snapshot.check_writable(false)?;
+    log.check_purgeable(&snapshot)?;
+    let files = log.unreferenced_files(&snapshot, 0, wall_clock::expiry_ms()).await?;
+    // Some may belong to writes under way. A change of metadata conflicts with all of those, so none commits without
+    // its files. It must follow this listing, so it does not share an id with an earlier plan of the statement.
+    let mut fence =
+        Transaction::new(Uuid::new_v4().to_string(), "VACUUM PURGE", Some(&snapshot), Isolation::Rearranges);
+    fence.metadata = Some(snapshot.metadata.clone());
+    let version = request.commit(&log, &fence, &[]).await?;
+    let files = log.vacuum(&snapshot, &files).await?;
+    log.purge_before(version).await?;
+    // Transactions have written statistics to their hidden folders.
+    let scratch = scratch_root(log.folder(), &request.catalog.planning.caller());
+    request.catalog.store()?.purge(&scratch, |_| true).await?;
+    list_files(request, &files)
+}
+
+fn list_files(request: &StatementRequest<'_>, files: &[StoredFile]) -> Result<JobPlan> {
     let names = StringArray::from_iter_values(files.iter().map(|file| &file.file.name));
     let bytes = Int64Array::from_iter_values(files.iter().map(|file| file.bytes.cast_signed()));
     request.answer(&batch([("file", Arc::new(names)), ("bytes", Arc::new(bytes))])?)

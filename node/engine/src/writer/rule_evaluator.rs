@@ -75,7 +75,10 @@ impl RuleCompiler {
             }
             plan = compute_in_zone(plan, zone, RowAction::ASSIGN)?;
         }
-        let simplifier = Optimizer::with_rules(vec![Arc::new(SimplifyExpressions::new())]);
+        let simplifier = Optimizer::with_rules(vec![
+            Arc::new(shoal_optimizer::BoundNestedExpressions),
+            Arc::new(SimplifyExpressions::new()),
+        ]);
         match check_arithmetic(simplifier.optimize(plan, &self.state, |_, _| {})?)? {
             LogicalPlan::Projection(only) if matches!(*only.input, LogicalPlan::TableScan(_)) => {
                 let expr = CompareFloats::rewrite_expression(only.expr[0].clone(), only.input.schema())?;

@@ -16,6 +16,8 @@ use hyper::server::conn::{http1, http2};
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::service::TowerToHyperService;
+use shoal_budget::{Account, FREE_BYTES};
+use shoal_types::Error;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
@@ -23,9 +25,10 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 
 use crate::activity::Activity;
+use crate::body_memory::charge_response;
 use crate::socket::Socket;
 use crate::tracked_body::{RequestBody, ResponseBody};
-use crate::{Limits, Tls, account};
+use crate::{BodyMemory, Limits, Tls, account};
 
 /// The first byte that a TLS client sends.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -54,11 +57,17 @@ pub struct Connection {
     server: SocketAddr,
     is_tls: bool,
     account: Arc<OnceCell<Option<u32>>>,
+    refusal: Option<Arc<Error>>,
 }
 
 impl Connection {
-    pub(crate) fn new(client: SocketAddr, server: SocketAddr, is_tls: bool) -> Self {
-        Self { client, server, is_tls, account: Arc::default() }
+    pub(crate) fn new(client: SocketAddr, server: SocketAddr, is_tls: bool, refusal: Option<Error>) -> Self {
+        Self { client, server, is_tls, account: Arc::default(), refusal: refusal.map(Arc::new) }
+    }
+
+    /// Set if the connection was accepted only to tell its client that there is no room.
+    pub fn refusal(&self) -> Option<&Error> {
+        self.refusal.as_deref()
     }
 
     pub fn client(&self) -> SocketAddr {
@@ -93,10 +102,10 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) async fn serve(&self, mut socket: Socket, connection: Connection) {
+    pub(crate) async fn serve(&self, mut socket: Socket, connection: Connection, memory: Account) {
         let (activity, client) = (socket.activity.clone(), connection.client);
         let Some(tls) = &self.tls else {
-            self.serve_requests(&mut socket, connection, &activity).await;
+            self.serve_requests(&mut socket, connection, memory, &activity).await;
             if activity.has_unread_body() {
                 socket.linger().await;
             }
@@ -106,7 +115,7 @@ impl Server {
         match self.stopping.run_until_cancelled(handshake).await {
             Some(Ok(Ok(mut stream))) => {
                 activity.end_handshake();
-                self.serve_requests(&mut stream, connection, &activity).await;
+                self.serve_requests(&mut stream, connection, memory, &activity).await;
                 if activity.has_unread_body() {
                     stream.get_mut().0.linger().await;
                 }
@@ -117,26 +126,45 @@ impl Server {
         }
     }
 
-    async fn serve_requests<S>(&self, stream: S, connection: Connection, activity: &Activity)
+    async fn serve_requests<S>(&self, stream: S, connection: Connection, memory: Account, activity: &Activity)
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let (router, activity) = (TowerToHyperService::new(self.router.clone()), activity.clone());
-        let is_http1 = self.protocol == Protocol::Http1;
+        let (is_http1, refusal) = (self.protocol == Protocol::Http1, self.limits.refusal);
         let service = service_fn(move |request: Request<Incoming>| {
-            let in_use = activity.begin_request(!request.body().is_end_stream());
-            let mut request = request.map(|body| RequestBody { body, activity: activity.clone() });
+            let (has_body, is_safe) = (!request.body().is_end_stream(), request.method().is_safe());
+            let (in_use, body_memory) = (activity.begin_request(has_body), has_body.then(|| BodyMemory::new(&memory)));
+            let mut request =
+                request.map(|body| RequestBody { body, activity: activity.clone(), memory: body_memory.clone() });
             request.extensions_mut().insert(ConnectInfo(connection.client));
             request.extensions_mut().insert(connection.clone());
-            let answer = router.call(request);
-            let activity = activity.clone();
+            if let Some(body_memory) = &body_memory {
+                request.extensions_mut().insert(body_memory.clone());
+            }
+            let admitted = match connection.refusal() {
+                Some(error) => Err(error.clone()),
+                None if is_http1 => Ok(None),
+                // Each stream of HTTP/2 has buffers of its own.
+                None => memory.charge(FREE_BYTES).map(Some),
+            };
+            let admitted = admitted.map(|stream_charge| (router.call(request), stream_charge));
+            let (activity, memory, is_last) = (activity.clone(), memory.clone(), connection.refusal.is_some());
             async move {
-                let mut answer = answer.await?;
+                let answered = async {
+                    let (answer, stream_charge) = admitted?;
+                    let Ok(answer) = answer.await;
+                    body_memory.as_ref().and_then(BodyMemory::refusal).map_or(Ok(()), Err)?;
+                    Ok((charge_response(&memory, &answer, is_safe)?, stream_charge, answer))
+                };
+                let (charge, stream_charge, mut answer) =
+                    answered.await.unwrap_or_else(|error| (None, None, refusal(error)));
                 // The connection may end with this answer. A client that is not told sends its next request there.
-                if is_http1 && activity.has_unread_body() {
+                if is_http1 && (is_last || activity.has_unread_body()) {
                     answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
                 }
-                Ok::<_, Infallible>(answer.map(|body| ResponseBody { body, in_use }))
+                let _request = (body_memory, stream_charge);
+                Ok::<_, Infallible>(answer.map(|body| ResponseBody { body, in_use, charge, _request }))
             }
         });
         let stream = TokioIo::new(stream);

@@ -6,14 +6,19 @@
 //! [`Identity`] is the user's certificate or one from the mesh's [`Authority`].
 //! A face that is not HTTP gets each connection as a [`ClientStream`].
 //!
+//! Connections and bodies are charged to the peer's budget for clients. Without room, a
+//! request gets the face's own [refusal](Limits::refusal).
+//!
 //! The listener checks no keys: that is each face's task. It logs no URI and no
 //! header, since either may hold a key.
 //!
 //! This crate is internal to Shoal and may change in any release.
 
+mod acceptor;
 mod account;
 mod activity;
 mod authority;
+mod body_memory;
 mod client_stream;
 mod connection;
 mod limits;
@@ -27,6 +32,7 @@ mod tracked_body;
 mod tests;
 
 pub use authority::{Authority, fingerprint};
+pub use body_memory::{BodyMemory, Repeatable};
 pub use client_stream::ClientStream;
 pub use connection::{Connection, Protocol};
 pub use limits::Limits;

@@ -1,11 +1,14 @@
 use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::routing::{get, put};
 use axum::{Extension, Router};
 use futures::{StreamExt, stream};
+use shoal_budget::ClientBudget;
+use shoal_types::PeerId;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -14,15 +17,20 @@ use super::*;
 
 const SHORT: Duration = Duration::from_millis(50);
 const NEVER: Duration = Duration::from_secs(3600);
-const LIMITS: Limits = Limits {
+static LIMITS: LazyLock<Limits> = LazyLock::new(|| Limits {
     connections: 2,
+    queue: NEVER,
     head_bytes: 1 << 10,
     head: NEVER,
     idle: NEVER,
     stall: NEVER,
     stall_max: NEVER,
     grace: SHORT,
-};
+    ..Limits::default()
+});
+
+/// The budget of each listener. One account may hold about 14 MiB.
+const BUDGET_BYTES: usize = 32 << 20;
 
 /// Serves `/` at once, and `/slow` with a pause in its body.
 async fn serve(limits: Limits) -> Serving {
@@ -38,13 +46,23 @@ async fn serve_with(limits: Limits, tls: Option<Tls>) -> Serving {
     };
     let endless = async || Body::from_stream(stream::repeat(Ok::<_, Infallible>(Bytes::from(vec![0; 1 << 16]))));
     let account = async |Extension(connection): Extension<Connection>| format!("{:?}", connection.account().await);
+    let count = async |body: Body| format!("done in {} pieces", body.into_data_stream().count().await);
+    let streamed = async move |Extension(memory): Extension<BodyMemory>, body: Body| {
+        memory.stream(0);
+        count(body).await
+    };
     let router = Router::new()
         .route("/", get(async || "done").put(async |_: Bytes| "done"))
         .route("/slow", get(slow))
         .route("/endless", get(endless))
         .route("/refused", put(async || "refused"))
-        .route("/account", get(account));
-    Listener::bind("127.0.0.1:0".parse().unwrap(), tls).await.unwrap().serve(router, limits)
+        .route("/account", get(account))
+        .route("/large", get(async || vec![0u8; 10 << 20]))
+        .route("/held", put(count))
+        .route("/streamed", put(streamed));
+    let budget = ClientBudget::new(PeerId::from_bytes([1; 32]));
+    budget.limit(BUDGET_BYTES);
+    Listener::bind("127.0.0.1:0".parse().unwrap(), tls).await.unwrap().serve(router, limits, &budget)
 }
 
 async fn send(address: SocketAddr, bytes: &str) -> TcpStream {
@@ -73,7 +91,7 @@ async fn reads(socket: &mut TcpStream, wanted: &str) -> bool {
 
 #[tokio::test]
 async fn at_the_limit_the_idlest_connection_makes_room() {
-    let serving = serve(LIMITS).await;
+    let serving = serve(*LIMITS).await;
     let address = serving.address();
     let mut sockets = Vec::new();
     for _ in 0..3 {
@@ -88,7 +106,7 @@ async fn at_the_limit_the_idlest_connection_makes_room() {
 
 #[tokio::test]
 async fn an_answer_under_way_is_never_cut_and_its_connection_closes_once_it_is_idle() {
-    let serving = serve(Limits { connections: 1, idle: 2 * SHORT, ..LIMITS }).await;
+    let serving = serve(Limits { connections: 1, idle: 2 * SHORT, ..*LIMITS }).await;
     let address = serving.address();
     let mut slow = ask(address, "/slow").await;
     let mut waiting = ask(address, "/").await;
@@ -97,15 +115,54 @@ async fn an_answer_under_way_is_never_cut_and_its_connection_closes_once_it_is_i
 }
 
 #[tokio::test]
+async fn when_no_place_comes_free_a_client_is_told_so() {
+    let serving = serve(Limits { connections: 1, queue: SHORT, ..*LIMITS }).await;
+    let mut download = ask(serving.address(), "/endless").await;
+    assert!(reads(&mut download, " 200 ").await);
+    assert!(reads(&mut ask(serving.address(), "/").await, "all of its 1 connections").await);
+}
+
+#[tokio::test]
+async fn a_body_counts_as_a_whole_unless_its_handler_streams_it() {
+    let serving = serve(*LIMITS).await;
+    for (path, wanted) in [("/held", "more than a client may hold"), ("/streamed", "done")] {
+        let head = format!("PUT {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n", 16 << 20);
+        assert!(reads(&mut send(serving.address(), &(head + &"x".repeat(16 << 20))).await, wanted).await, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn an_unread_response_gives_up_its_memory_only_once_it_has_stalled() {
+    for stall in [NEVER, SHORT] {
+        let serving = serve(Limits { connections: 8, stall, ..*LIMITS }).await;
+        let status = async |socket: &mut TcpStream| {
+            let mut line = [0; 12];
+            socket.read_exact(&mut line).await.unwrap();
+            String::from_utf8_lossy(&line[9..]).into_owned()
+        };
+        let mut unread = ask(serving.address(), "/large").await;
+        assert_eq!(status(&mut unread).await, "200");
+        assert_eq!(status(&mut ask(serving.address(), "/large").await).await, "503");
+        assert_eq!(status(&mut ask(serving.address(), "/").await).await, "200");
+        let retries = async {
+            while stall == SHORT && status(&mut ask(serving.address(), "/large").await).await != "200" {
+                tokio::time::sleep(SHORT).await;
+            }
+        };
+        timeout(Duration::from_secs(60), retries).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn a_head_that_does_not_end_is_given_up() {
-    let serving = serve(Limits { head: SHORT, ..LIMITS }).await;
+    let serving = serve(Limits { head: SHORT, ..*LIMITS }).await;
     let address = serving.address();
     assert!(!reads(&mut send(address, "GET / HTTP/1.1\r\nHost: loc").await, "done").await);
 }
 
 #[tokio::test]
 async fn a_head_that_is_too_long_is_refused() {
-    let serving = serve(LIMITS).await;
+    let serving = serve(*LIMITS).await;
     assert!(reads(&mut ask(serving.address(), &"/long".repeat(300)).await, " 431 ").await);
 }
 
@@ -113,7 +170,7 @@ const HALF_A_PUT: &str = "PUT / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2
 
 #[tokio::test]
 async fn a_stalled_upload_or_download_makes_room_and_is_not_taken_for_whole() {
-    let serving = serve(Limits { connections: 1, stall: SHORT, ..LIMITS }).await;
+    let serving = serve(Limits { connections: 1, stall: SHORT, ..*LIMITS }).await;
     let mut upload = send(serving.address(), HALF_A_PUT).await;
     let mut download = ask(serving.address(), "/endless").await;
     assert!(!reads(&mut upload, "done").await && reads(&mut download, " 200 ").await);
@@ -122,18 +179,18 @@ async fn a_stalled_upload_or_download_makes_room_and_is_not_taken_for_whole() {
 
 #[tokio::test]
 async fn while_there_is_room_a_stall_lasts_until_its_own_limit() {
-    let serving = serve(Limits { stall: SHORT, ..LIMITS }).await;
+    let serving = serve(Limits { stall: SHORT, ..*LIMITS }).await;
     let mut upload = send(serving.address(), HALF_A_PUT).await;
     tokio::time::sleep(4 * SHORT).await;
     upload.write_all(b"y").await.unwrap();
     assert!(reads(&mut upload, "done").await);
-    let serving = serve(Limits { stall_max: SHORT, ..LIMITS }).await;
+    let serving = serve(Limits { stall_max: SHORT, ..*LIMITS }).await;
     assert!(!reads(&mut send(serving.address(), HALF_A_PUT).await, "done").await);
 }
 
 #[tokio::test]
 async fn a_client_that_sends_its_whole_body_first_still_reads_the_refusal() {
-    let serving = serve(LIMITS).await;
+    let serving = serve(*LIMITS).await;
     let head = format!("PUT /refused HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n", 8 << 20);
     let mut socket = send(serving.address(), &(head + &"x".repeat(8 << 20))).await;
     assert!(reads(&mut socket, "refused").await);
@@ -141,7 +198,7 @@ async fn a_client_that_sends_its_whole_body_first_still_reads_the_refusal() {
 
 #[tokio::test]
 async fn only_an_answer_that_leaves_the_body_unread_announces_the_end_of_the_connection() {
-    let serving = serve(LIMITS).await;
+    let serving = serve(*LIMITS).await;
     let put = |path| format!("PUT {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx");
     let mut socket = send(serving.address(), &put("/")).await;
     assert!(reads(&mut socket, "done").await);
@@ -151,7 +208,7 @@ async fn only_an_answer_that_leaves_the_body_unread_announces_the_end_of_the_con
 
 #[tokio::test]
 async fn stopping_waits_for_the_answer_under_way_and_frees_the_port() {
-    let serving = serve(LIMITS).await;
+    let serving = serve(*LIMITS).await;
     let address = serving.address();
     let mut slow = ask(address, "/slow").await;
     assert!(reads(&mut slow, " 200 ").await);
@@ -163,7 +220,7 @@ async fn stopping_waits_for_the_answer_under_way_and_frees_the_port() {
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_handler_learns_the_account_of_a_local_client() {
-    let serving = serve(LIMITS).await;
+    let serving = serve(*LIMITS).await;
     let user = format!("Some({})", rustix::process::geteuid().as_raw());
     assert!(reads(&mut ask(serving.address(), "/account").await, &user).await);
 }
@@ -176,7 +233,7 @@ async fn beyond_loopback_it_needs_tls() {
 #[tokio::test]
 async fn a_client_of_the_authority_is_served_while_other_handshakes_hang() {
     let (tls, authority) = (Tls::default(), Authority::generate().unwrap().to_pem());
-    let serving = serve_with(Limits { connections: 8, ..LIMITS }, Some(tls.clone())).await;
+    let serving = serve_with(Limits { connections: 8, ..*LIMITS }, Some(tls.clone())).await;
     let _hanging = send(serving.address(), "\x16").await;
     tls.wanted().await;
     let issue = |authority: &str, name: &str| Authority::from_pem(authority).unwrap().issue(&[name.into()]).unwrap();

@@ -38,4 +38,4 @@ mod skipped_text;
 mod unsupported;
 mod verification;
 
-pub use service::router;
+pub use service::{limits, router};

@@ -13,10 +13,12 @@ use http::{HeaderValue, Method, StatusCode};
 use s3s::config::{S3Config, StaticConfigProvider};
 use s3s::service::{S3Service, S3ServiceBuilder};
 use s3s::{HttpResponse, S3Error, S3Result, s3_error};
+use shoal_listener::{BodyMemory, Limits};
 use shoal_runtime::Peer;
 
 use crate::access::{Keys, SignatureStatus};
 use crate::cors::{self, CrossOrigin};
+use crate::error::to_s3;
 use crate::header_rewrite::HeaderRewrite;
 use crate::health::HealthCheck;
 use crate::hosts::Hosts;
@@ -40,6 +42,15 @@ pub fn router(peer: Peer, hosts: &[String]) -> Router {
     let mut service = builder(&keys, &hosts);
     service.set_route(HeaderRewrite(builder(&keys, &hosts).build()));
     Router::new().fallback(handle).with_state(Endpoint { service: service.build(), keys, hosts })
+}
+
+/// The limits for its listener.
+pub fn limits() -> Limits {
+    let refusal = |error| match to_s3(error).to_http_response() {
+        Ok(answer) => answer.map(Body::new),
+        Err(_) => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+    };
+    Limits { refusal, ..Limits::default() }
 }
 
 fn builder(keys: &Keys, hosts: &Hosts) -> S3ServiceBuilder {
@@ -129,7 +140,8 @@ fn watch_body(request: Request) -> S3Result<(Request, BodyVerdict)> {
     if header::text(&parts.headers, "x-amz-content-sha256").is_some_and(|hash| hash.starts_with("STREAMING-")) {
         let backlog = Backlog::default();
         parts.extensions.insert(backlog.clone());
-        let body = Body::from_stream(body.into_data_stream().map(move |piece| backlog.add(piece?)));
+        let memory = parts.extensions.get::<BodyMemory>().cloned();
+        let body = Body::from_stream(body.into_data_stream().map(move |piece| backlog.add(piece?, memory.as_ref())));
         return Ok((Request::from_parts(parts, body), BodyVerdict::default()));
     }
     let has = |name: &str| header::parameter(&parts.uri, name).is_some();

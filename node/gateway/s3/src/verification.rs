@@ -13,6 +13,7 @@ use futures::{Stream, StreamExt, TryStreamExt};
 use http::{HeaderMap, StatusCode};
 use s3s::crypto::{Checksum as _, Md5};
 use s3s::{S3Error, S3ErrorCode, S3Request, S3Result, TrailingHeaders, s3_error};
+use shoal_listener::BodyMemory;
 use shoal_types::Error;
 
 use crate::checksum::{Algorithm, Checksum, Hasher};
@@ -55,6 +56,9 @@ impl BodyVerifier {
         claimed: Option<Checksum>,
         wanted: Option<Algorithm>,
     ) -> S3Result<Self> {
+        if let Some(memory) = request.extensions.get::<BodyMemory>() {
+            memory.stream(0);
+        }
         let in_trailer = header::text(&request.headers, "x-amz-trailer")
             .map(|name| Algorithm::parse(name.trim().to_ascii_lowercase().trim_start_matches("x-amz-checksum-")))
             .transpose()?;
@@ -180,8 +184,12 @@ impl BodyVerdict {
 
 impl Backlog {
     /// Counts bytes that s3s reads.
-    pub(crate) fn add(&self, bytes: Bytes) -> Result<Bytes, axum::Error> {
-        if self.0.fetch_add(bytes.len() as u64, Ordering::Relaxed) > SIGNED_CHUNK_BYTES_MAX {
+    pub(crate) fn add(&self, bytes: Bytes, memory: Option<&BodyMemory>) -> Result<Bytes, axum::Error> {
+        let held_bytes = self.0.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        if let Some(memory) = memory {
+            memory.stream(held_bytes as usize);
+        }
+        if held_bytes > SIGNED_CHUNK_BYTES_MAX {
             let mib = SIGNED_CHUNK_BYTES_MAX >> 20;
             return Err(axum::Error::new(format!("an aws-chunked chunk has at most {mib} MiB: upload in parts")));
         }

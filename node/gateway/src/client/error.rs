@@ -14,6 +14,10 @@ pub enum ClientError {
     /// nothing comes. Whether it did what was asked is unknown.
     #[error("the peer at {address} takes connections but does not answer")]
     Silent { address: String },
+    /// Two peers were lost under the request. It may be what ends them, so it goes to no other. Whether they did
+    /// what was asked is unknown.
+    #[error("two peers were lost under this request, so no other is asked: {}", addresses.join(" and "))]
+    PeersLost { addresses: Vec<String> },
     /// Something answers, or is named, that is no gateway.
     #[error("'{address}': {what}")]
     Strange { address: String, what: String },
@@ -26,7 +30,7 @@ impl ClientError {
     /// Whether what was asked may be in effect, or come to be.
     pub fn is_in_doubt(&self) -> bool {
         match self {
-            Self::Cut { .. } | Self::Silent { .. } => true,
+            Self::Cut { .. } | Self::Silent { .. } | Self::PeersLost { .. } => true,
             Self::NoPeer { .. } | Self::Strange { .. } => false,
             Self::Shoal(error) => error.is_in_doubt(),
         }
@@ -41,14 +45,14 @@ impl ClientError {
     /// it [was lost sight of](Self::is_lost_sight_of), nor of a peer that has
     /// had long enough.
     pub fn may_be_asked_again(&self) -> bool {
-        !self.is_lost_sight_of() && !matches!(self, Self::Silent { .. })
+        !self.is_lost_sight_of() && !matches!(self, Self::Silent { .. } | Self::PeersLost { .. })
     }
 
     /// Whether the same may go well when it is asked for again.
     pub fn may_pass(&self) -> bool {
         match self {
             Self::NoPeer { .. } | Self::Cut { .. } => true,
-            Self::Silent { .. } | Self::Strange { .. } => false,
+            Self::Silent { .. } | Self::PeersLost { .. } | Self::Strange { .. } => false,
             Self::Shoal(error) => error.class() == ErrorClass::Retry,
         }
     }
@@ -67,6 +71,7 @@ impl ClientError {
             Self::NoPeer { .. } => "start one with: shoal up, or name another with --peer HOST:PORT".into(),
             Self::Cut { .. } => "see who is there with: shoal status; another peer can be asked with --peer".into(),
             Self::Silent { .. } => "look at that machine, or ask another peer with --peer HOST:PORT".into(),
+            Self::PeersLost { .. } => "the request may be what ends them: read their logs before you repeat it".into(),
             Self::Strange { .. } => "name a peer's gateway as --peer HOST:PORT; shoal up prints its own".into(),
             Self::Shoal(error) => error.hint(),
         }
@@ -76,7 +81,7 @@ impl ClientError {
     pub fn is_peer_lost(&self) -> bool {
         match self {
             Self::NoPeer { .. } | Self::Cut { .. } | Self::Silent { .. } | Self::Shoal(Error::NotReady { .. }) => true,
-            Self::Strange { .. } | Self::Shoal(_) => false,
+            Self::PeersLost { .. } | Self::Strange { .. } | Self::Shoal(_) => false,
         }
     }
 

@@ -13,13 +13,13 @@ use shoal_types::Health;
 use super::address::Address;
 use super::known::Contact;
 use super::route::Route;
+use super::route::losses::{LOSSES_MAX, RequestKey};
 use super::{Client, ClientError, Result};
 use crate::view::StatusView;
 use crate::{APPEND_ID_HEADER, REQUEST_ID_HEADER};
 
-/// The most peers that one request goes to, and the most that may be lost under it: it may be what ends them.
+/// The most peers that one request goes to.
 const TRIES_MAX: usize = 4;
-const LOSSES_MAX: usize = 2;
 
 /// For how long after its last answer a peer counts as there.
 const FRESH_TIME_MAX: Duration = Duration::from_secs(1);
@@ -54,7 +54,9 @@ impl Client {
 
     /// A client with the same key and trust, which asks only the peer at `address`.
     pub fn only_at(&self, address: &str) -> Result<Self> {
-        Ok(self.pinned_to(Address::parse(address, self.login.key.is_some())?))
+        // The caller has chosen this peer, whatever became of others.
+        let route = Route::new(Address::parse(address, self.login.key.is_some())?, true);
+        Ok(Self { route: Arc::new(route), ..self.clone() })
     }
 
     /// A client that asks only the peer which this one asks now.
@@ -100,7 +102,7 @@ impl Client {
     }
 
     fn pinned_to(&self, address: Address) -> Self {
-        Self { route: Arc::new(Route::new(address, true)), ..self.clone() }
+        Self { route: Arc::new(self.route.pinned_to(address)), ..self.clone() }
     }
 
     /// Takes in the status of the peer at `address`.
@@ -160,8 +162,10 @@ impl Client {
         let (is_read, is_repeatable) = (is_read(&request), is_repeatable(&request));
         // The first loss after which a write may be in effect.
         let (mut doubt, mut tries, mut losses) = (None, 0, 0);
+        let key = RequestKey::of(&request);
         loop {
             let address = self.route.current();
+            self.route.losses.check(key, &address.shown)?;
             *request.url_mut() = address.rebase(request.url());
             let again = if self.route.is_pinned { None } else { request.try_clone() };
             // After the clone, so that the token of one peer does not go to another.
@@ -169,6 +173,7 @@ impl Client {
             let error = match self.attend(address, self.http_for(address).execute(request), sent).await {
                 Ok(Ok(response)) => {
                     self.known.contact(address, Contact::hear);
+                    self.route.losses.forget(key);
                     // That it cannot be done now says nothing of the earlier try.
                     return doubt.filter(|_| is_passing(response.status())).map_or(Ok(response), Err);
                 }
@@ -182,6 +187,9 @@ impl Client {
                 Err(silent) => silent,
             };
             let has_arrived = !matches!(error, ClientError::NoPeer { .. });
+            if has_arrived {
+                self.route.losses.record(key, &address.shown);
+            }
             (tries, losses) = (tries + 1, losses + usize::from(has_arrived));
             if tries == TRIES_MAX || losses == LOSSES_MAX || !self.move_on(address, &error).await {
                 return Err(doubt.filter(|_| !has_arrived).unwrap_or(error));

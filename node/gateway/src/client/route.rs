@@ -1,11 +1,14 @@
 //! The peer that a client and its clones ask now, and those that they asked before.
 
-use std::sync::OnceLock;
+pub(super) mod losses;
+
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use reqwest::Url;
 use tokio::sync::Mutex;
 
+use self::losses::Losses;
 use super::address::Address;
 
 /// The most different peers that one client turns to in its life.
@@ -20,6 +23,8 @@ pub(super) struct Route {
     pub(super) is_pinned: bool,
     /// Held while another peer is looked for.
     pub(super) moving: Mutex<()>,
+    /// Shared with the routes of pinned clients, whose callers turn to other peers themselves.
+    pub(super) losses: Arc<Losses>,
 }
 
 #[derive(Debug)]
@@ -31,7 +36,12 @@ struct Stop {
 impl Route {
     pub(super) fn new(address: Address, is_pinned: bool) -> Self {
         let first = Stop { address, next: OnceLock::new() };
-        Self { first, current: AtomicUsize::new(0), is_pinned, moving: Mutex::new(()) }
+        Self { first, current: AtomicUsize::new(0), is_pinned, moving: Mutex::new(()), losses: Arc::default() }
+    }
+
+    /// Returns a route that stays at `address`, and shares the losses of this one.
+    pub(super) fn pinned_to(&self, address: Address) -> Self {
+        Self { losses: Arc::clone(&self.losses), ..Self::new(address, true) }
     }
 
     pub(super) fn first(&self) -> &Address {

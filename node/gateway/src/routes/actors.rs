@@ -19,6 +19,7 @@ use shoal_types::{Error, ProgramNeeds, Result};
 use crate::caller::AsCaller;
 use crate::query::{NoParameters, QueryString, RouteParameters};
 use crate::reply::ErrorReply;
+use crate::routes::objects::StreamedBody;
 use crate::view::ErrorView;
 
 /// The first frame: the name of the peer that runs the process.
@@ -55,7 +56,7 @@ impl RouteParameters for ActorParameters {
 pub(crate) async fn run(
     QueryString(asked): QueryString<ActorParameters>,
     AsCaller(peer): AsCaller,
-    body: Body,
+    StreamedBody(body): StreamedBody,
 ) -> Result<Response, ErrorReply> {
     let mut needs = ProgramNeeds::default();
     needs.packages = asked.packages;

@@ -14,9 +14,10 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use serde::Deserialize;
+use shoal_budget::{Account, FREE_BYTES, Purpose};
 use shoal_types::{AppendReceipt, Error, Format, ObjectName, Result};
 
-use super::objects::{format_of, with_body};
+use super::objects::{StreamedBody, format_of, with_body};
 use crate::caller::AsCaller;
 use crate::query::{NoParameters, QueryString, RouteParameters};
 use crate::reply::{ErrorBody, ErrorReply};
@@ -35,7 +36,7 @@ pub(crate) async fn append(
     Path(name): Path<String>,
     query: Result<QueryString<NoParameters>, ErrorReply>,
     headers: HeaderMap,
-    body: Body,
+    StreamedBody(body): StreamedBody,
 ) -> Result<Json<AppendReceipt>, ErrorReply> {
     with_body(body, |body| async move {
         query?;
@@ -80,18 +81,18 @@ pub(crate) async fn tail(
     let is_arrow = headers.get(header::ACCEPT).is_some_and(|accepted| accepted == log_parts::CONTENT_TYPE);
     let form = if is_arrow { TailForm::Parts } else { TailForm::JsonLines };
     let log = peer.tail(ObjectName::new(name)?, after, follow).await?;
-    let pieces = stream::unfold(Some(log), move |log| async move {
-        let mut log = log?;
+    let pieces = stream::unfold(Some((log, peer.account(Purpose::Tails))), move |state| async move {
+        let (mut log, memory) = state?;
         let pieces = match tokio::time::timeout(HEARTBEAT_EVERY, log.next()).await {
             Err(_) => form.heartbeat(),
             Ok(rows) => match rows? {
                 Ok(rows) if rows.rows.count == 0 => form.heartbeat(),
-                Ok(rows) => form.encode(rows.rows.bytes).await,
+                Ok(rows) => form.encode(rows.rows.bytes, &memory).await,
                 Err(error) => Err(error),
             },
         };
         Some(match pieces {
-            Ok(pieces) => (pieces, Some(log)),
+            Ok(pieces) => (pieces, Some((log, memory))),
             Err(error) => (form.error(&error), None),
         })
     });
@@ -113,12 +114,16 @@ impl TailForm {
         }
     }
 
-    async fn encode(self, rows: Bytes) -> Result<Vec<Bytes>> {
+    async fn encode(self, rows: Bytes, memory: &Account) -> Result<Vec<Bytes>> {
         let Self::JsonLines = self else { return log_parts::part(rows) };
         let lines = tokio::task::spawn_blocking(move || json_lines(&rows)).await;
         let lines = lines.map_err(|error| Error::bug(format!("writing rows as JSON: {error}")))?;
         let refused = |error| Error::invalid(format!("the rows are not written as JSON: {error}"), "use shoal tail");
-        Ok(vec![lines.map_err(refused)?.into()])
+        let lines = lines.map_err(refused)?;
+        // A follower that keeps up needs no memory. The lines of any other may exceed what is left, but only once.
+        let mut charge = memory.charge(usize::from(lines.len() > FREE_BYTES))?;
+        charge.force(lines.capacity().saturating_sub(FREE_BYTES));
+        Ok(vec![charge.attach(lines.into())])
     }
 
     fn heartbeat(self) -> Result<Vec<Bytes>> {

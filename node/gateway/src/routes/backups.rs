@@ -2,13 +2,12 @@
 
 use std::cmp::Ordering;
 
-use axum::body::Body;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use serde::Deserialize;
 use shoal_types::{Error, RegisterKind, RegisterPlace, RegisterSpan, wire};
 
-use super::objects::with_body;
+use super::objects::{StreamedBody, with_body};
 use crate::caller::AsCaller;
 use crate::query::{QueryString, RouteParameters};
 use crate::reply::ErrorReply;
@@ -61,7 +60,7 @@ pub(crate) async fn page(
 pub(crate) async fn restore(
     AsCaller(peer): AsCaller,
     query: Result<QueryString<RestoreQuery>, ErrorReply>,
-    body: Body,
+    StreamedBody(body): StreamedBody,
 ) -> Result<StatusCode, ErrorReply> {
     with_body(body, |body| async move {
         let QueryString(query) = query?;

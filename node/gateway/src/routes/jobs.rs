@@ -10,7 +10,7 @@ use super::sql;
 use crate::caller::AsCaller;
 use crate::query::{NoParameters, QueryString, RouteParameters};
 use crate::reply::ErrorReply;
-use crate::view::{JobDetailsView, JobView, ListedJobView, LogView, PlanView, RunReport, StatusView};
+use crate::view::{JobDetailsView, JobView, ListedJobView, LogView, PlanView, RemovedJobsView, RunReport, StatusView};
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Listing {
@@ -118,6 +118,16 @@ pub(crate) async fn remove(
 ) -> Result<StatusCode, ErrorReply> {
     peer.remove_job(parse(&id)?).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// `DELETE /v1/job-records`: removes all jobs that have ended.
+pub(crate) async fn remove_all(
+    _: QueryString<NoParameters>,
+    AsCaller(peer): AsCaller,
+) -> Result<Json<RemovedJobsView>, ErrorReply> {
+    let jobs = peer.remove_all_jobs().await?;
+    let [removed, left] = [jobs.removed, jobs.left].map(|ids| ids.iter().map(JobId::to_string).collect());
+    Ok(Json(RemovedJobsView { removed, left }))
 }
 
 fn parse(id: &str) -> Result<JobId, Error> {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use axum::Extension;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use shoal_budget::ClientBudget;
 use shoal_messages::PeerMetrics;
 use shoal_runtime::Meters;
 use shoal_types::{DiskState, Health, PeerCondition, ProcessUsage};
@@ -36,6 +37,7 @@ pub(crate) async fn metrics(
     if member == peer.id() {
         streams::streams(&mut out, &peer).await;
         http(&mut out, &requests);
+        clients(&mut out, peer.client_budget());
         open_files(&mut out);
     }
     process(&mut out, &metrics.process);
@@ -105,6 +107,12 @@ fn work(out: &mut Exposition, metrics: &PeerMetrics, meters: &Meters) {
     out.series("shoal_scanned_bytes_total", &[("from", "peer")], meters.scanned_remote_bytes.value());
     let exchanged = "Bytes of results that these tasks fetched from other peers.";
     out.counter("shoal_exchanged_bytes_total", exchanged, meters.exchanged_bytes.value());
+}
+
+fn clients(out: &mut Exposition, budget: &ClientBudget) {
+    out.gauge("shoal_client_memory_bytes", "Memory that the clients of this peer hold.", budget.bytes());
+    out.gauge("shoal_client_memory_limit_bytes", "The budget for that memory.", budget.bytes_max());
+    out.counter("shoal_client_memory_refusals_total", "Requests that were refused for lack of it.", budget.refusals());
 }
 
 fn http(out: &mut Exposition, requests: &RequestMeters) {

@@ -1,15 +1,17 @@
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
 use axum::body::{Body, BodyDataStream};
-use axum::extract::Path;
+use axum::extract::{FromRequest, Path, Request};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use serde::{Deserialize, Serialize};
+use shoal_listener::BodyMemory;
 use shoal_runtime::{ContentOptions, Peer, PutCondition, PutOutcome};
 use shoal_types::{Error, Format, ObjectName, Result};
 use tokio::sync::Mutex;
@@ -126,7 +128,7 @@ pub(crate) async fn put(
     Path(name): Path<String>,
     query: Result<QueryString<PutQuery>, ErrorReply>,
     headers: HeaderMap,
-    body: Body,
+    StreamedBody(body): StreamedBody,
 ) -> Result<Response, ErrorReply> {
     with_body(body, |body| async move {
         let QueryString(query) = query?;
@@ -171,7 +173,7 @@ pub(crate) async fn append(
     Path(name): Path<String>,
     query: Result<QueryString<NoParameters>, ErrorReply>,
     headers: HeaderMap,
-    body: Body,
+    StreamedBody(body): StreamedBody,
 ) -> Result<Response, ErrorReply> {
     with_body(body, |body| async move {
         query?;
@@ -266,6 +268,20 @@ async fn remove_version(peer: &Peer, name: ObjectName, version: String) -> Resul
         false => format!("see which there are with: shoal ls --versions {name}"),
     };
     Err(Error::not_found(format!("'{name}' has no former version '{version}'"), hint))
+}
+
+/// A body of any length. The listener charges only its buffers, and not each byte as with other bodies.
+pub(crate) struct StreamedBody(pub(crate) Body);
+
+impl<S: Sync> FromRequest<S> for StreamedBody {
+    type Rejection = Infallible;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self, Infallible> {
+        if let Some(memory) = request.extensions().get::<BodyMemory>() {
+            memory.stream(0);
+        }
+        Ok(Self(request.into_body()))
+    }
 }
 
 /// Hands a body to what stores it. If that fails, the rest is drained, so that the client hears why.

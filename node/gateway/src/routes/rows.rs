@@ -10,11 +10,14 @@ use arrow::error::ArrowError;
 use arrow::ipc::reader::StreamDecoder;
 use arrow::json::writer::{EncoderOptions, make_encoder};
 use arrow::util::display::{ArrayFormatter, FormatOptions};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use serde::Serialize;
 use serde_json::{Number, Value};
+use shoal_listener::Repeatable;
 use shoal_runtime::Update;
 use shoal_types::{Error, Result};
 use tokio::time::{Instant, timeout_at};
@@ -46,6 +49,14 @@ pub(super) struct JsonAnswer {
     /// The session after the statement, if that has changed it.
     #[serde(skip_serializing_if = "Option::is_none")]
     session: Option<String>,
+}
+
+impl IntoResponse for JsonAnswer {
+    fn into_response(self) -> Response {
+        // Only a query has many rows. A statement that changes something answers with a count, or with its session.
+        let repeatable = (self.session.is_none() && self.rows.rows.len() > 1).then_some(Extension(Repeatable));
+        (repeatable, Json(self)).into_response()
+    }
 }
 
 /// Gathers the first rows of an answer.

@@ -3,12 +3,14 @@
 
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::body::{Body, BodyDataStream};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::{Bytes, BytesMut};
 use futures::StreamExt;
 use futures::stream;
+use shoal_listener::BodyMemory;
 use shoal_runtime::{Peer, UnpublishedObject};
 use shoal_types::{Error, JobWork, ProgramFile, Result};
 use tokio::sync::mpsc;
@@ -34,6 +36,7 @@ pub(crate) async fn run(
     QueryString(parameters): QueryString<JobParameters>,
     AsCaller(peer): AsCaller,
     headers: HeaderMap,
+    memory: Option<Extension<BodyMemory>>,
     body: Body,
 ) -> Result<Response, ErrorReply> {
     peer.caller().check_exec()?;
@@ -46,6 +49,10 @@ pub(crate) async fn run(
         let hint = r#"the body begins with a line as {"map": "wc -l", "input": "b/logs/"}"#;
         Error::invalid(format!("the first line is no job: {error}"), hint)
     })?;
+    if let Some(memory) = memory {
+        // The files are stored as they come.
+        memory.stream(line.len() + request.table_bytes.unwrap_or(0).min(TABLE_BYTES_MAX) as usize);
+    }
     let (mut files, mut stored) = (Vec::new(), Vec::new());
     for file in &request.files {
         let content = parts.store(&peer, file.bytes).await?;

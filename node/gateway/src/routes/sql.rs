@@ -147,7 +147,7 @@ pub(super) async fn respond(headers: &HeaderMap, answer: Answer) -> Result<Respo
     let job = HeaderValue::try_from(answer.job.to_string())
         .map_err(|error| Error::bug(format!("a job id that is no header: {error}")))?;
     let (body, content_type) = match AnswerForm::accepted(headers) {
-        AnswerForm::Json => return Ok(Json(rows::gather(answer.updates).await?).into_response()),
+        AnswerForm::Json => return Ok(rows::gather(answer.updates).await?.into_response()),
         AnswerForm::Arrow => (arrow::body(answer.updates).await?, arrow::CONTENT_TYPE),
         AnswerForm::Records => (Body::from_stream(records::body(answer.updates)), RECORDS_TYPE),
     };

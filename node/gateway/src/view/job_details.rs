@@ -3,6 +3,14 @@ use shoal_types::{Fitness, JobDetails, JobWait, PeerId};
 
 use super::{ErrorView, JobView};
 
+/// What the removal of all jobs has done.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemovedJobsView {
+    pub removed: Vec<String>,
+    /// The jobs that have not ended, and those that may be statements of a script that has not.
+    pub left: Vec<String>,
+}
+
 /// A job with its options, and what it waits for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

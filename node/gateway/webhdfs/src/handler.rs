@@ -8,7 +8,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt;
 use serde_json::json;
-use shoal_listener::Connection;
+use shoal_listener::{BodyMemory, Connection};
 use shoal_runtime::Peer;
 use shoal_types::Error;
 
@@ -31,6 +31,9 @@ pub(crate) async fn handle(
     head: Parts,
     body: Body,
 ) -> Response {
+    if let Some(memory) = head.extensions.get::<BodyMemory>() {
+        memory.stream(0);
+    }
     let answer = async { Request::admit(owner, &connection, &head).await?.answer(body).await };
     let mut response = answer.await.into_response();
     // A browser that is led here must not run a name or a file.

@@ -33,6 +33,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::response::IntoResponse;
 use axum::routing::get;
 use shoal_listener::Limits;
 use shoal_runtime::Peer;
@@ -52,6 +53,7 @@ async fn check_health(State(peer): State<Peer>) -> StatusCode {
 pub fn limits() -> Limits {
     Limits {
         connections: 1_024,
+        refusal: |error| exception::Exception::from(error).into_response(),
         stall: Duration::from_secs(10 * 60),
         stall_max: Duration::from_secs(6 * 60 * 60),
         ..Limits::default()

@@ -6,7 +6,7 @@ use std::io::{ErrorKind, Write};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use globset::GlobBuilder;
+use shoal_glob::Glob;
 use shoal_ports::{LocalFiles, TableFile, TableSource, TableStore};
 use shoal_types::{Error, ErrorCode, JobId, ProgramFile, Result};
 
@@ -154,11 +154,7 @@ fn is_glob(pattern: &str) -> bool {
 fn matching(pattern: &str) -> Result<Vec<PathBuf>> {
     let clean: PathBuf = Path::new(pattern).components().filter(|part| *part != Component::CurDir).collect();
     let text = clean.to_string_lossy();
-    let glob = GlobBuilder::new(&text)
-        .literal_separator(true)
-        .build()
-        .map_err(|error| Error::invalid(format!("'{pattern}' is not a pattern: {error}"), ""))?
-        .compile_matcher();
+    let glob = Glob::new(&text)?;
     let fixed: PathBuf = clean.components().take_while(|part| !is_glob(&part.as_os_str().to_string_lossy())).collect();
     // Further down than it has parts nothing matches.
     let parts = clean.components().count() - fixed.components().count();

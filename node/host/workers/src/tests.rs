@@ -120,7 +120,7 @@ async fn start_peer(
 ) -> (StartedPeer, Mesh) {
     fs::create_dir(dir).unwrap();
     let disk = host::open_disk(dir, DiskOptions { synced: false, direct: false }).unwrap();
-    let own = PeerStore::open(dir, disk, MEMORY_BYTES).unwrap();
+    let own = PeerStore::open(dir, disk, MEMORY_BYTES, !join.is_empty()).unwrap();
     let form = join.is_empty();
     let PeerStore { identity, peer, store, .. } = if form { own } else { own.into_guest().unwrap() };
     let system = SystemPorts::new(peer);

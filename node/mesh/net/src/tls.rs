@@ -1,10 +1,12 @@
 //! Encryption and identity: TLS 1.3 as libp2p specifies it.
 //!
-//! The same handshake and certificates as `libp2p-tls`, by its own functions,
+//! The same handshake and certificates as `libp2p-tls`, verified by its own functions,
 //! with three differences. AES comes first where the processor has it, which
 //! doubles what a link carries. Keys are never logged (`libp2p-tls` writes
 //! them to where SSLKEYLOGFILE says). Sessions are never resumed, so that
 //! every connection proves its identity anew.
+
+mod own_certificate;
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -49,7 +51,7 @@ impl Tls {
     pub(crate) fn new(key: &Keypair) -> Result<Self> {
         let bug = |what: String| Error::bug(format!("the TLS configuration: {what}"));
         let provider = Arc::new(provider());
-        let (certificate, private) = certificate::generate(key).map_err(|error| bug(error.to_string()))?;
+        let (certificate, private) = own_certificate::generate(key).map_err(|error| bug(error.to_string()))?;
         let signer = provider.key_provider.load_private_key(private).map_err(|error| bug(error.to_string()))?;
         let own = Arc::new(OwnCertificate(Arc::new(CertifiedKey::new(vec![certificate], signer))));
         let verifier = Arc::new(Verifier);

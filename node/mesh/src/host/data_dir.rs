@@ -36,27 +36,25 @@ impl DataDir<'_> {
 
     /// Reads the peer's key, or generates it at the first start.
     pub fn identity(self) -> Result<[u8; 32]> {
-        let path = self.0.join("identity");
-        if let Some(bytes) = read_bounded(&path)? {
-            return <[u8; 32]>::try_from(bytes).map_err(|bytes| {
-                Error::invalid(
-                    format!("'{}' is not an identity: it has {} bytes, not 32", path.display(), bytes.len()),
-                    "restore it from a copy; or remove it, and the peer comes back as a new one",
-                )
-            });
-        }
-        self.renew_identity()
+        let path = self.identity_file();
+        let Some(bytes) = read_bounded(&path)? else {
+            let identity = OsRng::key::<32>()?;
+            return write_private(&path, &identity).map(|()| identity);
+        };
+        <[u8; 32]>::try_from(bytes).map_err(|bytes| {
+            Error::invalid(
+                format!("'{}' is damaged: it has {} bytes, and an identity has 32", path.display(), bytes.len()),
+                "restore it from a copy; or remove it, and the peer comes back as a new one",
+            )
+        })
     }
 
     pub fn has_identity(self) -> bool {
-        self.0.join("identity").exists()
+        self.identity_file().exists()
     }
 
-    /// Generates a key in the place of the present one.
-    pub(super) fn renew_identity(self) -> Result<[u8; 32]> {
-        let identity = OsRng::key::<32>()?;
-        write_private(&self.0.join("identity"), &identity)?;
-        Ok(identity)
+    pub(super) fn identity_file(self) -> PathBuf {
+        self.0.join("identity")
     }
 
     pub fn stored_secret(self) -> Result<Option<String>> {
@@ -65,7 +63,7 @@ impl DataDir<'_> {
 
     /// Stores the mesh's current secret.
     pub fn store_secret(self, secret: &SecretText) -> Result<()> {
-        if self.stored_secret()?.as_deref() == Some(secret.reveal()) {
+        if self.stored_secret().is_ok_and(|stored| stored.as_deref() == Some(secret.reveal())) {
             return Ok(());
         }
         write_private(&self.secret_file(), format!("{}\n", secret.reveal()).as_bytes())

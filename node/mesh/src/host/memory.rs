@@ -39,6 +39,8 @@ pub struct MemoryShares {
     pub uploads: u64,
     /// Kept answers of queries. They are counted like uploads.
     pub answers: u64,
+    /// All that clients hold: connections, requests, downloads, unread answers and sessions. It is counted like uploads.
+    pub clients: u64,
 }
 
 impl MemoryShares {
@@ -53,6 +55,7 @@ impl MemoryShares {
             columns: (bytes / 8).clamp(32 * MIB, 8192 * MIB),
             uploads: (bytes / 8).clamp(128 * MIB, 4096 * MIB),
             answers: (bytes / 128).min(1024 * MIB),
+            clients: (bytes / 4).max(256 * MIB),
         }
     }
 

@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use shoal_messages::Capabilities;
 use shoal_net::{NetConfig, Secret};
 use shoal_ports::{Clock, Compute, Disk, Inbound, LocalFiles, Ports, Spawner, Store, Transport};
-use shoal_runtime::{Peer, PeerConfig, next_incarnation, remembered_role};
+use shoal_runtime::{Peer, PeerConfig, next_incarnation, remembered_layout, remembered_role};
 use shoal_store::{LocalDisk, LocalStore, StoreConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange, SecretText, Secrets};
 use tokio::sync::mpsc;
@@ -17,6 +17,7 @@ use tracing::{Instrument, Span};
 
 use super::memory::MemoryShares;
 use super::null_transport::NullTransport;
+use super::peer_store::remember_secret;
 use super::system::{OsRng, SystemClock, TokioSpawner, process_usage};
 
 /// How long the tasks of a peer that has stopped may take to end. What is
@@ -124,10 +125,9 @@ impl StartedPeer {
         if tokio::time::timeout(TASKS_END_TIME_MAX, self.spawner.stop()).await.is_err() {
             tracing::warn!("some tasks did not end in time");
         }
-        // The next start then replays no patches.
         let store = self.store;
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || store.register_checkpoint()).await {
-            tracing::warn!(%error, "could not checkpoint the register log");
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || store.register_seal()).await {
+            tracing::warn!(%error, "could not seal the register log");
         }
     }
 }
@@ -159,7 +159,11 @@ pub fn open_disk(dir: &Path, writing: DiskOptions) -> Result<Arc<dyn Disk>> {
 pub fn open_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: u64) -> Result<Arc<dyn Store>> {
     let cache_bytes = MemoryShares::of(memory_bytes).own_chunks;
     let config = StoreConfig { cache_bytes, has_ballast: true, ..StoreConfig::new(peer, OsRng::key()?) };
-    Ok(Arc::new(LocalStore::open(disk, config)?))
+    let store = LocalStore::open(disk, config)?;
+    store.check_torn_end(|| {
+        Ok(remembered_layout(&store)?.is_some_and(|layout| layout.involves(peer) && layout.everyone().len() > 1))
+    })?;
+    Ok(Arc::new(store))
 }
 
 async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts) -> Result<StartedPeer> {
@@ -168,6 +172,9 @@ async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts
     let configured = PeerInfo { id: network.peer(), incarnation, version, ..info };
     let mut info = remembered_role(&*store, configured, &role)?;
     let (rng, secrets) = (Arc::new(OsRng::new()?), secrets_of(&network));
+    if let Network::Mesh { .. } = network {
+        remember_secret(&*store, &secrets.current)?;
+    }
     let (transport, inbound) = connect(network, &info).await?;
     let first_addresses = transport.addresses();
     info.addresses = first_addresses.iter().take(PeerInfo::ADDRESSES_MAX).cloned().collect();
@@ -194,6 +201,7 @@ async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts
         Ok(peer) => {
             peer.use_process_meter(move || process_usage(memory_bytes));
             peer.limit_upload_memory(shares.uploads);
+            peer.client_budget().limit(usize::try_from(shares.clients).unwrap_or(usize::MAX));
             Ok(StartedPeer { peer, first_addresses, transport, spawner, store })
         }
         Err(error) => {

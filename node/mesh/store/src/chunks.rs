@@ -398,6 +398,24 @@ impl Chunks {
         self.sync_dir(&path::dir(id))
     }
 
+    /// The chunks of which a damaged or unreadable copy may be on the disk.
+    pub(crate) fn list_set_aside(&self) -> Result<Vec<ChunkId>> {
+        let mut ids =
+            self.quarantine.list().map_err(|error| self.health.error("cannot list the quarantine", &error))?;
+        ids.extend(lock(&self.wanted).keys());
+        Ok(ids)
+    }
+
+    /// Deletes the copies of a chunk that were set aside. A good copy stays.
+    pub(crate) fn delete_set_aside(&self, id: ChunkId) -> Result<()> {
+        let _shard = self.shard(id);
+        if let Some(copies) = lock(&self.wanted).remove(&id) {
+            // Only a copy that could not be read is still in its place.
+            let _ = self.disk.remove(&path::file(id, copies));
+        }
+        self.quarantine.remove(id).map_err(|error| self.health.error("cannot remove a damaged copy", &error))
+    }
+
     pub(crate) fn list(&self, after: Option<ChunkId>, limit: usize) -> Vec<ChunkId> {
         self.index().list(after, limit)
     }

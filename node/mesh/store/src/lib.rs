@@ -13,6 +13,10 @@
 //!     registers.redb       acceptor state and notes: a B-tree, copy on write
 //!     registers.0.log      what it has not taken over yet; one is written while
 //!     registers.1.log      the other is taken over
+//!     registers.end        how many records of each log were acknowledged
+//!     registers.sums       checksums of the pages of a large database; a hint, never synced
+//!     registers.new        the database while it is made or rewritten
+//!     registers.torn       exists if the last record of a log was lost
 //! ```
 //!
 //! - [`LocalStore`] implements [`Store`](shoal_ports::Store) over any
@@ -21,7 +25,7 @@
 //!
 //! Three promises hold throughout. *Acknowledged is synced*: temporary file,
 //! data sync, rename, directory sync, then `Ok`. *Read is verified*: bytes
-//! that do not hash to the chunk's name are never handed out. *A failed sync
+//! that do not match their hash or checksum are never handed out. *A failed sync
 //! is final*: what the kernel did with the unsynced pages is unknown, so the
 //! store refuses every later write until the peer starts anew.
 //!

@@ -14,14 +14,16 @@
 //! is one row for all, raised in the same commit.
 
 mod backend;
+mod checksums;
 mod database;
 pub mod fuzzing;
 mod group_commit;
 mod journal;
 mod key;
 mod log;
-mod overlay;
+mod log_end;
 mod patch;
+mod replay;
 mod row;
 
 use std::collections::BTreeMap;
@@ -38,6 +40,7 @@ use crate::health::Health;
 use database::{Database, Table};
 use group_commit::GroupCommit;
 use journal::Journal;
+pub(crate) use replay::check_torn_end;
 use row::{BallotRow, EntryRow};
 
 /// Registers and notes on a disk.
@@ -158,6 +161,18 @@ impl Registers {
 
     pub(crate) fn compact(&self) -> Result<()> {
         self.journal.compact()
+    }
+
+    pub(crate) fn seal(&self) -> Result<()> {
+        self.journal.seal()
+    }
+
+    pub(crate) fn erase(&self) -> Result<()> {
+        self.journal.erase()
+    }
+
+    pub(crate) fn scrub(&self) -> Result<bool> {
+        self.journal.scrub()
     }
 
     pub(crate) fn scan(

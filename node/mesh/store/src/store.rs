@@ -11,7 +11,7 @@ use shoal_types::{
 use crate::StoreConfig;
 use crate::chunks::Chunks;
 use crate::health::Health;
-use crate::registers::Registers;
+use crate::registers::{Registers, check_torn_end};
 
 /// A peer's data on a [`Disk`].
 ///
@@ -19,6 +19,7 @@ use crate::registers::Registers;
 /// registers and notes are in a log, where many cost one sync, and behind it
 /// in one redb database. Every call may block on the disk, and may be made from any thread.
 pub struct LocalStore {
+    disk: Arc<dyn Disk>,
     chunks: Chunks,
     registers: Registers,
     health: Arc<Health>,
@@ -28,8 +29,8 @@ impl LocalStore {
     /// Opens the store on `disk`, making it when there is none.
     ///
     /// Lists every chunk, opens those that are new since the last clean stop,
-    /// verifies the registers' checksums (it reads that file whole), and takes
-    /// over what is in their logs.
+    /// verifies the database of the registers unless its checksums were saved, and
+    /// replays their logs.
     /// `Invalid` when the registers are of another format version or damaged:
     /// nothing is changed then.
     pub fn open(disk: Arc<dyn Disk>, config: StoreConfig) -> Result<Self> {
@@ -40,9 +41,18 @@ impl LocalStore {
         let health = Arc::new(if config.has_ballast { health.with_ballast() } else { health });
         // Before anything else is touched: a store of another version stays as it is.
         let registers = Registers::open(disk.clone(), health.clone(), &config)?;
-        let chunks = Chunks::open(disk, health.clone(), config.cache_bytes)?;
+        let chunks = Chunks::open(disk.clone(), health.clone(), config.cache_bytes)?;
         health.restore_ballast();
-        Ok(Self { chunks, registers, health })
+        Ok(Self { disk, chunks, registers, health })
+    }
+
+    /// Call this after [`LocalStore::open`]. If the very last record of the log was lost, it asks whether other
+    /// members rely on this peer's votes.
+    ///
+    /// # Errors
+    /// `Invalid` if they do. Otherwise the loss counts as a torn write.
+    pub fn check_torn_end(&self, has_other_voters: impl FnOnce() -> Result<bool>) -> Result<()> {
+        check_torn_end(&*self.disk, &self.health, has_other_voters)
     }
 }
 
@@ -87,6 +97,14 @@ impl Store for LocalStore {
         Ok(self.chunks.list(after, limit))
     }
 
+    fn chunk_list_set_aside(&self) -> Result<Vec<ChunkId>> {
+        self.chunks.list_set_aside()
+    }
+
+    fn chunk_delete_set_aside(&self, id: ChunkId) -> Result<()> {
+        self.chunks.delete_set_aside(id)
+    }
+
     fn register_get(&self, key: &RegisterKey) -> Result<Option<RegisterEntry>> {
         self.registers.get(key)
     }
@@ -117,6 +135,18 @@ impl Store for LocalStore {
 
     fn register_compact(&self) -> Result<()> {
         self.registers.compact()
+    }
+
+    fn register_seal(&self) -> Result<()> {
+        self.registers.seal()
+    }
+
+    fn register_erase(&self) -> Result<()> {
+        self.registers.erase()
+    }
+
+    fn register_scrub(&self) -> Result<bool> {
+        self.registers.scrub()
     }
 
     fn register_scan(

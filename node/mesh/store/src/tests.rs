@@ -3,6 +3,8 @@
 
 mod claims;
 mod copies;
+mod damage;
+mod erasure;
 mod faults;
 mod faulty;
 mod full;

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use futures::channel::mpsc::{Sender, channel};
 use futures::{SinkExt, StreamExt};
 use shoal_arrow::wall_clock;
+use shoal_budget::Purpose;
 use shoal_runtime::PutCondition;
 use shoal_sql::quoted_text;
 use shoal_sql::scratch::{scratch_id, temporary_root};
@@ -18,10 +19,14 @@ use crate::rows::Column;
 use crate::statement::Sql;
 use crate::wire::Message;
 
+/// The memory of a COPY: a batch that is built, and one that is stored.
+const COPY_BYTES: usize = 2 << 20;
+
 impl Connection {
     /// Returns the number of rows.
     pub(super) async fn copy_in(&mut self, copy: &CopyIn) -> Result<u64> {
         let (columns, peer) = (self.columns_of(&copy.query, &Vec::new()).await?, self.peer.clone());
+        let _charge = peer.account(Purpose::Requests).charge(COPY_BYTES)?;
         let id = scratch_id(wall_clock::now_ms().unsigned_abs(), rand::random());
         let name = ObjectName::new(format!("{}/{id}/copy.arrows", temporary_root(peer.caller())))?;
         let (mut sender, pieces) = channel(1);

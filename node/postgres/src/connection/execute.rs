@@ -174,6 +174,7 @@ impl Connection {
         let mut cursor = Portal::new(query, values.clone(), Formats::default());
         let rows = self.rows_of(&mut cursor).await?;
         self.unless_interrupted(rows.read_ahead()).await?;
+        self.charge_held(&declare.name, cursor.held_bytes())?;
         self.portals.insert(
             declare.name.clone(),
             Portal { is_held: declare.is_held, is_binary_cursor: declare.is_binary, ..cursor },

@@ -25,6 +25,7 @@ impl Connection {
             return Err(PgError::new(state::SYNTAX_ERROR, "cannot insert multiple commands into a prepared statement"));
         }
         self.check_not_failed(&statement.kind)?;
+        self.charge_held(&name, statement.held_bytes())?;
         if let Some(batch) = &mut self.batch {
             batch.prepared_since.insert(name.clone());
         }
@@ -68,7 +69,9 @@ impl Connection {
             Ok((at + 1, json))
         };
         let values = placeholders.iter().enumerate().filter(|(_, it)| it.is_used).map(value).collect::<Result<_>>()?;
-        self.portals.insert(name, Portal::new(statement, values, Formats(message.result_column_format_codes)));
+        let portal = Portal::new(statement, values, Formats(message.result_column_format_codes));
+        self.charge_held(&name, portal.held_bytes())?;
+        self.portals.insert(name, portal);
         self.wire.replies.push(Reply::BindComplete);
         Ok(())
     }

@@ -5,6 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use shoal_budget::{Charge, FREE_BYTES, Purpose};
+
 use super::Connection;
 use super::extended::OF_STATEMENT;
 use super::portal::{Portal, Prepared, Values};
@@ -26,6 +28,8 @@ pub(super) struct InsertBatch {
     /// The type of each parameter that has had one.
     types: BTreeMap<usize, String>,
     bytes: usize,
+    /// Without memory, a batch runs early.
+    charge: Charge,
     /// Where the reply to the first execution begins.
     replies_start: usize,
     /// The statements that were prepared behind the first execution.
@@ -38,17 +42,19 @@ impl Connection {
         let bytes = portal.held_bytes() + RENUMBERING_BYTES * portal.statement.sql.text.matches('$').count();
         let (statement, values) = (portal.statement, portal.values);
         // VALUES would bring a decimal and a double, say, to one type.
-        let fits = |batch: &InsertBatch| {
+        let fits = |batch: &mut InsertBatch| {
             batch.bytes + bytes <= BATCH_BYTES_MAX
+                && batch.charge.try_resize((batch.bytes + bytes).saturating_sub(FREE_BYTES))
                 && types(&values).all(|(number, name)| batch.types.get(&number).is_none_or(|known| *known == name))
         };
-        if !self.batch.as_ref().is_none_or(fits) {
+        if !self.batch.as_mut().is_none_or(fits) {
             self.run_batch(false).await?;
         }
         let batch = self.batch.get_or_insert_with(|| {
             let (executions, values, types, bytes, prepared_since) = Default::default();
             let replies_start = self.wire.replies.bytes.len();
-            InsertBatch { statement, insert, executions, values, types, bytes, replies_start, prepared_since }
+            let charge = self.peer.account(Purpose::ReadAhead).empty();
+            InsertBatch { statement, insert, executions, values, types, bytes, charge, replies_start, prepared_since }
         });
         let before = batch.executions * batch.statement.placeholders.len();
         batch.types.extend(types(&values));

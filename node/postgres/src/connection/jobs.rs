@@ -86,6 +86,8 @@ impl Connection {
 
     async fn submit(&mut self, sql: &Sql, values: &Values) -> Result<Job> {
         let source = self.source(sql, values)?;
+        let values_bytes: usize = values.iter().map(|(_, value)| value.get().len()).sum();
+        self.session_bytes = source.bytes.len().saturating_sub(sql.text.len() + values_bytes);
         loop {
             match Job::submit(&self.peer, &source, &sql.text).await? {
                 Ok(job) => return Ok(job),

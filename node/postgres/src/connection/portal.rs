@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use serde_json::value::RawValue;
+use shoal_budget::FREE_BYTES;
 
 use super::Connection;
 use crate::encode::Formats;
@@ -18,7 +19,7 @@ const PORTALS_MAX: usize = 1_000;
 /// The most bytes that either hold.
 const HELD_BYTES_MAX: usize = 64 << 20;
 
-/// The most portals whose jobs still run. A peer runs 64 jobs at once, for all of its clients.
+/// The most portals whose jobs still run. Each keeps the outputs of its tasks.
 const RUNNING_PORTALS_MAX: usize = 16;
 
 /// The values of parameters as the engine takes them, each with its number.
@@ -68,8 +69,8 @@ impl Prepared {
         self.last_told.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn held_bytes(&self) -> usize {
-        self.sql.text.len() + 2 * size_of_val(&self.placeholders[..])
+    pub(super) fn held_bytes(&self) -> usize {
+        size_of::<Self>() + self.sql.text.len() + 2 * size_of_val(&self.placeholders[..])
     }
 }
 
@@ -125,6 +126,27 @@ impl Connection {
             return Err(PgError::new(state::DUPLICATE_CURSOR, format!("cursor \"{name}\" already exists")));
         }
         check_room(name, &self.portals, (PORTALS_MAX, "cursors"), Portal::held_bytes)
+    }
+
+    /// Charges a statement or portal that the connection is about to keep. A short one without a name is soon replaced.
+    pub(super) fn charge_held(&mut self, name: &str, bytes: usize) -> Result<()> {
+        if name.is_empty() && bytes <= FREE_BYTES {
+            return Ok(());
+        }
+        Ok(self.charge.resize((self.held_bytes() + name.len() + bytes).saturating_sub(FREE_BYTES))?)
+    }
+
+    /// Brings the charge up to date before the connection waits for its client.
+    pub(super) fn recount_held(&mut self) {
+        if self.charge.bytes() > 0 || !self.portals.is_empty() || self.session_bytes > FREE_BYTES {
+            self.charge.force(self.held_bytes().saturating_sub(FREE_BYTES));
+        }
+    }
+
+    fn held_bytes(&self) -> usize {
+        let statements = self.statements.iter().map(|(name, it)| name.len() + it.held_bytes());
+        let portals = self.portals.iter().map(|(name, it)| name.len() + it.held_bytes());
+        self.session_bytes + statements.chain(portals).sum::<usize>()
     }
 
     pub(super) fn check_running_portals(&self) -> Result<()> {

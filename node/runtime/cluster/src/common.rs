@@ -20,6 +20,7 @@ pub mod merkle;
 pub mod mesh_time;
 pub mod meters;
 pub mod node;
+pub mod patience;
 pub mod rpc;
 pub mod shutdown;
 pub mod sites;

@@ -7,6 +7,7 @@ pub(crate) mod guard;
 pub(crate) mod hedge_delay;
 pub(crate) mod hedged_read;
 pub(crate) mod per_peer;
+pub(crate) mod pieces;
 pub(crate) mod progress;
 pub(crate) mod read;
 pub(crate) mod read_pattern;
@@ -20,6 +21,7 @@ pub(crate) mod write_targets;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use shoal_budget::ClientBudget;
 use shoal_cluster::common::gauge::Gauge;
 use shoal_cluster::common::node::Node;
 use tokio::sync::Semaphore;
@@ -29,6 +31,7 @@ use crate::chunks::circuit_breaker::CircuitBreaker;
 use crate::chunks::guard::ChunkGuard;
 use crate::chunks::hedge_delay::HedgeDelay;
 use crate::chunks::per_peer::PerPeer;
+use crate::chunks::pieces::FIRST_PIECES_AT_ONCE;
 use crate::chunks::progress::SendProgress;
 use crate::chunks::read_pattern::RangeReads;
 use crate::chunks::receive::InboundLanes;
@@ -52,6 +55,9 @@ pub struct Chunks {
     pub(crate) temporary: TemporaryChunks,
     /// Which peers do not acknowledge copies in time.
     pub circuit_breaker: CircuitBreaker,
+    /// The memory that clients and the flows of other peers may hold.
+    pub client_budget: ClientBudget,
+    first_piece_permits: Semaphore,
     cache: ChunkCache,
     hedge_delay: HedgeDelay,
     range_reads: RangeReads,
@@ -74,6 +80,8 @@ impl Chunks {
             guard: ChunkGuard::default(),
             temporary: TemporaryChunks::default(),
             circuit_breaker: CircuitBreaker::default(),
+            client_budget: ClientBudget::new(node.me),
+            first_piece_permits: Semaphore::new(FIRST_PIECES_AT_ONCE),
             cache: ChunkCache::new(bounds.chunk_cache_bytes),
             hedge_delay: HedgeDelay::new(),
             range_reads: RangeReads::default(),

@@ -1,5 +1,7 @@
 //! What a client receives while a query runs.
 
+pub(super) mod reading;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -10,11 +12,9 @@ use shoal_cluster::common::lock;
 use shoal_ports::FrameStream;
 use shoal_types::{Caller, Error, InputPin, JobEvent, JobId, JobState, JobSummary, Result};
 
+use self::reading::Reading;
 use crate::jobs::Jobs;
 use crate::result_cache::answers::Claim;
-
-/// Outputs that are opened ahead of the one that is being read.
-const OPENED_AHEAD: usize = 4;
 
 /// What a client receives while a query runs: events, the frames of the answer, then
 /// the summary.
@@ -106,20 +106,8 @@ impl Jobs {
 
     /// The frames of the last stage's outputs, read from their holders. Only the first schema is kept.
     pub(super) fn answer_frames(self: &Arc<Self>, part: AnswerPart) -> FrameStream {
-        let AnswerPart { outputs: pins, encoding, first, .. } = part;
-        let (jobs, job) = (self.clone(), pins.first().map(|pin| pin.output.task.job));
-        let open = move |(at, pin): (usize, InputPin)| {
-            let jobs = jobs.clone();
-            async move {
-                let mut frames = jobs.fetch_output(pin, encoding.bucket()).await?;
-                if first + at > 0 {
-                    frames.try_next().await?;
-                }
-                Result::Ok(frames)
-            }
-        };
-        let frames = stream::iter(pins.into_iter().enumerate()).map(open).buffered(OPENED_AHEAD).try_flatten().boxed();
-        self.keeping_answer(job, frames)
+        let job = part.outputs.first().map(|pin| pin.output.task.job);
+        self.keeping_answer(job, Reading::frames(self.clone(), part))
     }
 
     /// Exchanges the claim of a job that this peer coordinates.

@@ -348,6 +348,7 @@ impl Actor for Coordinator {
             state.perform(actions);
             state.publish_load();
             state.deliver_run();
+            state.leave_queue_if_only_read();
             state.close_idle_flows();
         }
         Ok(())

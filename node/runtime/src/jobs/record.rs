@@ -4,6 +4,7 @@
 //! one coordinator, and each job one end. See `docs/design/takeover.md`.
 
 pub(crate) mod epoch;
+pub(crate) mod history_removal;
 pub(crate) mod outcome;
 mod pinned_inputs;
 mod removal;

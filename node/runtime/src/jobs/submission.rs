@@ -89,7 +89,7 @@ impl Jobs {
                 return Ok(Answer { is_repeated: true, ..self.join(earlier.job, &record) });
             }
             if admission != Admission::Always {
-                self.check_room()?;
+                self.check_room(&record)?;
             }
             let mut writer = self.keeps_records().then(Arc::<RecordWriter>::default);
             let _starting = self.mark_starting(record.job);
@@ -243,6 +243,7 @@ impl Jobs {
 
     fn start_attached(self: &Arc<Self>, start: CoordinatorArgs) -> Result<Answer> {
         let mut follower = Follower::submitter(self, start.record.job, &start.record);
+        follower.charge.take_if(|_| matches!(start.origin, JobOrigin::Subquery { .. }));
         let (id, seat, notes) = self.new_seat(true);
         follower.link_to(&self.start(start, Some(seat))?, id, notes);
         Ok(follower.into_answer())

@@ -14,8 +14,8 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures::{FutureExt, StreamExt};
-use globset::{GlobBuilder, GlobMatcher};
 use shoal_cluster::common::lock;
+use shoal_glob::Glob;
 use shoal_objects::gc::holds::Hold;
 use shoal_objects::metadata::listing::ScanDetail;
 use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
@@ -334,7 +334,7 @@ impl Jobs {
             return Ok(vec![TableFile { name: table.into(), source: TableSource::Object(name, manifest) }]);
         }
         if table.contains(['*', '?', '[', '{']) {
-            let glob = glob(table)?;
+            let glob = Glob::new(table)?;
             let literal = table.find(['*', '?', '[', '{', '\\']).unwrap_or(table.len());
             let folder = table[..literal].rfind('/').map_or(0, |at| at + 1);
             // A pattern such as `_*` includes them.
@@ -402,12 +402,6 @@ fn some(files: Vec<TableFile>, table: &str) -> Result<Vec<TableFile>> {
         .with_code(ErrorCode::UndefinedTable));
     }
     Ok(files)
-}
-
-pub(super) fn glob(pattern: &str) -> Result<GlobMatcher> {
-    GlobBuilder::new(pattern).literal_separator(true).build().map(|glob| glob.compile_matcher()).map_err(|error| {
-        Error::invalid(format!("'{pattern}' is not a glob: {error}"), "for example trips/*.parquet or logs/**/*.txt")
-    })
 }
 
 impl Jobs {

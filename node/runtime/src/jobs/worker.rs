@@ -372,7 +372,10 @@ impl Jobs {
         let output = spec.output;
         tracing::debug!(%output, job = %output.task.job, "runs a task");
         let result = self.ports.compute.run(spec, fragment, io.clone()).await;
-        if let Err(error) = &result {
+        // A user's error may quote rows. It goes to the job, which can be removed, and not to the log.
+        if let Err(error) = &result
+            && error.class() != shoal_types::ErrorClass::User
+        {
             tracing::info!(%output, job = %output.task.job, %error, "a task failed");
         }
         // A coordinator needs only the sums over the buckets, of which there may be thousands.

@@ -5,6 +5,7 @@ mod admin;
 mod background;
 mod backups;
 mod buckets;
+mod budget;
 mod calls;
 mod faces;
 mod folders;

@@ -14,6 +14,7 @@ use shoal_types::{FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Requ
 
 use crate::capabilities::platforms::own_platform;
 use crate::jobs::worker::WorkerMsg;
+use crate::node::erasure::ErasureStep;
 use crate::services::Services;
 
 impl RequestHandler for Services {
@@ -256,6 +257,9 @@ impl Services {
             FlowHeader::Scrub { bytes_per_second } => {
                 self.repair.serve_scrub(bytes_per_second, read_end(flow).await?).await
             }
+            FlowHeader::SumRegisters => self.serve_erasure(ErasureStep::Sum, read_end(flow).await?).await,
+            FlowHeader::RepairRegisters => self.serve_erasure(ErasureStep::Repair, read_end(flow).await?).await,
+            FlowHeader::RewriteRegisters => self.serve_erasure(ErasureStep::Rewrite, read_end(flow).await?).await,
             FlowHeader::CollectGarbage { is_dry_run } => {
                 self.gc.serve_collection(is_dry_run, read_end(flow).await?).await
             }

@@ -4,13 +4,20 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
+use shoal_budget::{Account, Charge, FREE_BYTES, Purpose};
 use shoal_ports::Rows;
-use shoal_types::{Error, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, StopCause};
+use shoal_types::{Error, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, Segment, StopCause};
 
 use crate::streams::{STOPPED, Streams};
 
 /// About so many bytes are read at once, and one segment at least.
 const BATCH_BYTES_MAX: u64 = 8 << 20;
+
+/// The same for a tail that has no memory for read-ahead.
+const SMALL_BATCH_BYTES_MAX: u64 = 64 << 10;
+
+/// The memory that reading a batch takes, as a multiple of its stored bytes.
+const DECODED_TIMES: u64 = 3;
 
 /// The rows of whole appends.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,11 +31,14 @@ pub struct LogRows {
 impl Streams {
     /// The next rows after an append; `None` if that is the last one.
     pub(super) async fn rows_after(&self, live: &Live, after: u64) -> Result<Option<LogRows>> {
+        self.rows_within(live, after, BATCH_BYTES_MAX).await
+    }
+
+    async fn rows_within(&self, live: &Live, after: u64, bytes_max: u64) -> Result<Option<LogRows>> {
         if live.log.end.append <= after {
             return Ok(None);
         }
-        let (end, later) = (shoal_stream::read_until(&live.log, after, BATCH_BYTES_MAX), live.log.after(after));
-        let segments = &later[..later.partition_point(|segment| segment.end.append <= end.append)];
+        let (end, segments) = next_batch(live, after, bytes_max);
         let rows = if segments.is_empty() { Rows::default() } else { self.rows_of(live, segments, after).await? };
         Ok(Some(LogRows { end, rows }))
     }
@@ -64,6 +74,7 @@ impl Streams {
         live: Arc<Live>,
         after: Option<u64>,
         follows: bool,
+        memory: Account,
     ) -> Result<BoxStream<'static, Result<LogRows>>> {
         require_log(&name, &live)?;
         let after = after.unwrap_or(live.trimmed().append);
@@ -79,6 +90,7 @@ impl Streams {
             last,
             start: live.log.start.append,
             read: Some(live),
+            memory,
         };
         Ok(stream::try_unfold(tail, Tail::next).boxed())
     }
@@ -96,6 +108,7 @@ struct Tail {
     start: u64,
     /// A value that has just been read.
     read: Option<Arc<Live>>,
+    memory: Account,
 }
 
 impl Tail {
@@ -117,7 +130,8 @@ impl Tail {
             if live.log.start.append > self.start {
                 live.log.require_deletes_after(self.name.as_str(), self.after)?;
             }
-            let Some(next) = self.streams.rows_after(&live, self.after).await? else {
+            let (bytes_max, mut charge) = self.charge_batch(&live)?;
+            let Some(next) = self.streams.rows_within(&live, self.after, bytes_max).await? else {
                 // While rows flow, the inputs are not read.
                 if waited_at.replace(live.version) == Some(live.version) {
                     self.streams.require_running(&self.name, live.clone()).await?;
@@ -129,6 +143,8 @@ impl Tail {
             self.read = (self.after >= self.last).then_some(live);
             if next.rows.count > 0 {
                 let rows = self.streams.engine()?.with_columns(&self.definition, next.rows).await?;
+                charge.force(rows.bytes.len().saturating_sub(FREE_BYTES));
+                let rows = Rows { bytes: charge.attach(rows.bytes), ..rows };
                 return Ok(Some((LogRows { rows, end: next.end }, self)));
             }
         }
@@ -137,6 +153,28 @@ impl Tail {
         }
         Ok(None)
     }
+
+    /// Chooses the size of the next batch, and charges the memory for reading it.
+    fn charge_batch(&self, live: &Live) -> Result<(u64, Charge)> {
+        let needed = |bytes_max| {
+            let stored: u64 = next_batch(live, self.after, bytes_max).1.iter().map(|it| it.block.content.bytes).sum();
+            usize::try_from(DECODED_TIMES * stored).unwrap_or(usize::MAX).saturating_sub(FREE_BYTES)
+        };
+        match self.memory.for_purpose(Purpose::ReadAhead).try_charge(needed(BATCH_BYTES_MAX)) {
+            Some(charge) => Ok((BATCH_BYTES_MAX, charge)),
+            // A longer segment cannot be read in parts, and must not be too large for every attempt.
+            None => {
+                let bytes = needed(SMALL_BATCH_BYTES_MAX).min((DECODED_TIMES * BATCH_BYTES_MAX) as usize);
+                Ok((SMALL_BATCH_BYTES_MAX, self.memory.charge(bytes)?))
+            }
+        }
+    }
+}
+
+/// The end and the segments of the batch after an append.
+fn next_batch(live: &Live, after: u64, bytes_max: u64) -> (Mark, &[Segment]) {
+    let (end, later) = (shoal_stream::read_until(&live.log, after, bytes_max), live.log.after(after));
+    (end, &later[..later.partition_point(|segment| segment.end.append <= end.append)])
 }
 
 /// Refuses a name whose rows are no log.

@@ -1,7 +1,5 @@
 //! Patterns of object names: `trips/2026-*.csv`.
 
-use globset::{GlobBuilder, GlobMatcher};
-
 use crate::failure::Failure;
 
 /// The characters that make a word a pattern.
@@ -13,7 +11,7 @@ const SPECIAL: [char; 4] = ['*', '?', '[', '{'];
 #[derive(Debug, Clone)]
 pub(crate) struct Glob {
     text: String,
-    matcher: GlobMatcher,
+    matcher: shoal_glob::Glob,
 }
 
 impl Glob {
@@ -25,10 +23,8 @@ impl Glob {
     /// # Errors
     /// A usage error if the pattern is malformed, as `a[` is.
     pub(crate) fn new(text: &str) -> Result<Self, Failure> {
-        let glob = GlobBuilder::new(text).literal_separator(true).build().map_err(|error| {
-            Failure::usage(format!("'{text}' is not a pattern: {}", error.kind()), "for example 'trips/2026-*.csv'")
-        })?;
-        Ok(Self { text: text.to_owned(), matcher: glob.compile_matcher() })
+        let matcher = shoal_glob::Glob::new(text).map_err(|error| Failure::usage(&error, error.hint()))?;
+        Ok(Self { text: text.to_owned(), matcher })
     }
 
     /// Whether the pattern could be the name of a missing object: it has brackets or braces, but no wildcard.

@@ -95,7 +95,8 @@ impl SparkArgs {
             embedded.running.connector(),
             embedded.running.programs(),
         );
-        let _serving = listener.serve_over(Protocol::Http2, router, shoal_spark::limits());
+        let _serving =
+            listener.serve_over(Protocol::Http2, router, shoal_spark::limits(), embedded.running.peer.client_budget());
         launch.environment.push(("SHOAL_SPARK_LOCAL", url.clone()));
         let folder = std::env::current_dir().ok().and_then(|folder| folder.into_os_string().into_string().ok());
         launch.environment.extend(folder.map(|folder| ("SHOAL_SPARK_FOLDER", folder)));

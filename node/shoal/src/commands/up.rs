@@ -79,6 +79,8 @@ impl UpArgs {
         }
         crate::allocator::set_purge_delay(memory);
         crate::allocator::limit_pages_per_thread();
+        #[cfg(target_os = "linux")]
+        crate::allocator::limit_huge_pages(memory);
         if self.detached {
             leave_session()?;
         }
@@ -99,7 +101,9 @@ impl UpArgs {
             say("warning: nothing is synced to disk: a power cut takes what was acknowledged");
         }
         let disk = open_disk(home.dir(), DiskOptions { synced: !self.unsynced, direct: self.direct_io })?;
-        let mut own = PeerStore::open(home.dir(), disk, memory)?;
+        // Read first: the given file may be the directory's own, which opening the store would restore.
+        let given_secret = self.given_secret(invite.as_ref())?;
+        let mut own = PeerStore::open(home.dir(), disk, memory, !join.is_empty())?;
         ready_layout(&*own.store, own.peer, self.replicas)?;
         let reserved = (!self.no_listen).then(|| listening_addresses(self.listen));
         let listen = reserved.as_ref().map(|reserved| reserved.value.clone()).unwrap_or_default();
@@ -116,7 +120,6 @@ impl UpArgs {
         let gateway = Gateway::bind(reserved_gateway.value).await?;
         drop(reserved_gateway);
         let faces = self.faces.bind().await?;
-        let given_secret = self.given_secret(invite.as_ref())?;
         let secret_before = home.stored_secret()?;
         let is_drawn = given_secret.is_none() && secret_before.is_none();
         let secret = home.secret(given_secret, self.guest || !join.is_empty())?;

@@ -70,15 +70,20 @@ impl<'a> FunctionCall<'a> {
         Err(error("WRONG_NUM_ARGS.WITHOUT_SUGGESTION", what))
     }
 
-    /// Checks that an argument may stand twice in a plan. Without a bound, nested calls would double it again and again.
-    pub fn check_can_repeat(&self, index: usize) -> Result<()> {
-        const NODES_MAX: usize = 2_000;
+    /// Whether an argument has more than `most` parts.
+    pub(crate) fn has_more_parts(&self, index: usize, most: usize) -> bool {
         let mut nodes = 0;
         let count = |_: &Expr| {
             nodes += 1;
-            Ok(nodes > NODES_MAX)
+            Ok(nodes > most)
         };
-        if self.arguments.get(index).map_or(Ok(false), |given| given.expr.exists(count))? {
+        self.arguments.get(index).is_some_and(|given| given.expr.exists(count).unwrap_or(false))
+    }
+
+    /// Checks that an argument may stand twice in a plan. Without a bound, nested calls would double it again and again.
+    pub fn check_can_repeat(&self, index: usize) -> Result<()> {
+        const NODES_MAX: usize = 2_000;
+        if self.has_more_parts(index, NODES_MAX) {
             let what = format!("an argument of `{}` with more than {NODES_MAX} parts", self.name);
             return Err(refusal(what, "compute it as a column first"));
         }

@@ -8,11 +8,12 @@ use std::sync::Arc;
 use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, NullArray};
 use arrow::compute::kernels::zip::zip;
 use arrow::compute::{is_not_null, nullif};
-use arrow::datatypes::Float64Type;
+use arrow::datatypes::{DataType, Float64Type};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions::core;
-use datafusion::logical_expr::{Case, Expr, Operator, ScalarUDF, lit};
+use datafusion::logical_expr::{Case, Expr, Operator, ScalarUDF, cast as logical_cast, lit};
 use datafusion::physical_expr_common::datum::compare_with_eq;
+use shoal_functions::{shared_value, with_value};
 use shoal_spark_plan::{Literal, SparkType};
 
 use crate::cast::cast_array;
@@ -44,6 +45,9 @@ const FAMILY: FunctionFamily = FunctionFamily {
     ],
     kernels: &[COALESCE, LEAST, NULL_IF, IS_NAN, RAISE],
 };
+
+/// A function that uses an argument twice copies it up to this size.
+const COPIED_PARTS_MAX: usize = 200;
 
 const COALESCE: Kernel = Kernel { name: "spark_coalesce", run: run_coalesce };
 const LEAST: Kernel = Kernel { name: "spark_least_nested", run: run_least };
@@ -115,7 +119,10 @@ fn coalesce(call: &FunctionCall<'_>) -> Result<Expr> {
     if exprs[1..].iter().all(is_plain) {
         return Ok(if is_nullable { COALESCE.call(exprs, &of) } else { COALESCE.call_not_null(exprs, &of) });
     }
-    (0..exprs.len() - 1).try_for_each(|index| call.check_can_repeat(index))?;
+    if (0..exprs.len() - 1).any(|index| call.has_more_parts(index, COPIED_PARTS_MAX)) {
+        // The optimizer copies its arguments only where that does not multiply.
+        return Ok(core::coalesce().call(exprs));
+    }
     let exprs: Vec<Expr> = exprs.into_iter().flat_map(alternatives).collect();
     Ok(case(exprs[..exprs.len() - 1].iter().cloned().map(Expr::is_not_null).collect(), exprs))
 }
@@ -188,9 +195,13 @@ fn is_nan(call: &FunctionCall<'_>) -> Result<Expr> {
 
 fn nanvl(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(2..=2)?;
-    call.check_can_repeat(0)?;
     let are_floats = call.arguments.iter().all(|argument| argument.data_type == SparkType::Float);
     let of = if are_floats { SparkType::Float } else { SparkType::Double };
+    if call.has_more_parts(0, COPIED_PARTS_MAX) {
+        let value = shared_value(of.to_arrow());
+        let is_nan = IS_NAN.call_not_null(vec![logical_cast(value.clone(), DataType::Float64)], &SparkType::Boolean);
+        return Ok(with_value(call.argument(0, &of)?, case(vec![is_nan], vec![call.argument(1, &of)?, value])));
+    }
     Ok(case(vec![is_nan(call)?], vec![call.argument(1, &of)?, call.argument(0, &of)?]))
 }
 

@@ -11,6 +11,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TypeSignature,
     Volatility,
 };
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_spark_plan::SparkType;
 
 /// A pure function over arrays.
@@ -173,6 +174,7 @@ impl ScalarUDFImpl for TypedKernel {
     }
 
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        check_cancelled()?;
         let returns = call.return_field.data_type();
         let mut result = (self.kernel.run)(&KernelArguments { values: &call.args, rows: call.number_rows, returns })?;
         if result.data_type() != returns {

@@ -39,13 +39,16 @@ pub use inference::{Inference, Question};
 pub use kept::{DataFramePlace, KeptColumn, KeptRelation};
 pub use literal::Literal;
 pub use pin::{DRAWS, PINNED_CALL, PinnedValues};
-pub use plan::{EXPRESSION_DEPTH_MAX, PLAN_DEPTH_MAX, Plan, RELATIONS_MAX, RelationId, with_stack};
+pub use plan::{Plan, RELATIONS_MAX, RelationId, with_stack};
 pub use query::{AnsiMode, Query, Settings};
 pub use relation::{
     Aggregate, FormatOptions, Grouping, Join, JoinType, PARTITION_ID_CALL, Pivot, Read, Relation, RelationKind,
     SetOperation, SetOperator, Statistic, TABLE_VERSIONS_HINT, Unpivot,
 };
 pub use row_change::{ChangeClause, ChangePart, ChangeTarget, ClauseEffect, ClauseRows, MergeSource, RowChange};
+pub use shoal_types::limits::{
+    SPARK_EXPRESSION_DEPTH_MAX as EXPRESSION_DEPTH_MAX, SPARK_PLAN_DEPTH_MAX as PLAN_DEPTH_MAX,
+};
 pub use stored_definition::{ExternalTable, StoredDefinition, ViewSettings};
 pub use stream::{EVENT_TIME_KEY, StreamStep};
 pub use table_command::{PartitionSpec, PermanentView, TableAddress, TableCommand, TableReport, table_option};

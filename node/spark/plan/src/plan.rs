@@ -10,12 +10,6 @@ use crate::{Inference, Relation, RelationKind};
 /// A plan has at most this many relations, with those of its views.
 pub const RELATIONS_MAX: usize = 20_000;
 
-/// Relations nest at most this deep. A call of a DataFrame's method is one level.
-pub const PLAN_DEPTH_MAX: usize = 2_000;
-
-/// Expressions nest at most this deep.
-pub const EXPRESSION_DEPTH_MAX: usize = 1_000;
-
 /// The position of a relation in its [`Plan`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RelationId(u32);

@@ -5,12 +5,10 @@ use prost::Message;
 use shoal_spark_plan::{SparkType, StructField, spark_error, unsupported};
 use shoal_spark_sql::parse_type;
 use shoal_types::Result;
+use shoal_types::limits::TYPE_DEPTH_MAX;
 
 use crate::decoder::{decode, invalid, missing, too_large};
 use crate::messages::types::{self, TypeKind};
-
-/// Arrow's own readers and writers recurse through types, and refuse deeper ones.
-const TYPE_DEPTH_MAX: usize = 60;
 
 pub(crate) fn decode_type(bytes: Bytes) -> Result<SparkType> {
     decode_nested(bytes, 0)
@@ -24,7 +22,8 @@ pub(crate) fn decode_schema(bytes: Bytes) -> Result<Vec<StructField>> {
 }
 
 fn decode_nested(bytes: Bytes, depth: usize) -> Result<SparkType> {
-    if depth > TYPE_DEPTH_MAX {
+    // A schema is a struct around its columns.
+    if depth > TYPE_DEPTH_MAX + 1 {
         return Err(too_large(format!("A type is nested more than {TYPE_DEPTH_MAX} deep."), ""));
     }
     let inner = |bytes| decode_nested(bytes, depth + 1);

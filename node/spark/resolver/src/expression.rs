@@ -13,7 +13,9 @@ use std::sync::Arc;
 
 use datafusion::common::{Column as Reference, Result};
 use datafusion::logical_expr::{Expr, SortExpr};
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_arrow::walk::Walk;
+use shoal_engine::with_typing_barriers;
 use shoal_spark_functions::{CastMode, ExprContext, TypedExpr, cast, error, extract, literal, refusal, update_field};
 use shoal_spark_plan::{Expression, Literal, SortOrder, SparkType, with_stack};
 
@@ -71,7 +73,9 @@ impl Resolver<'_> {
     /// Resolves any expression. The value's name is the text that stands for it inside a larger one.
     pub(crate) fn expression(&mut self, expression: &Expression, scope: &mut NameScope<'_>) -> Result<TypedExpr> {
         self.growth.count_expression()?;
-        with_stack(|| self.expression_of_kind(expression, scope))
+        check_cancelled()?;
+        let value = with_stack(|| self.expression_of_kind(expression, scope))?;
+        Ok(TypedExpr { expr: with_typing_barriers(value.expr, &scope.schema)?, ..value })
     }
 
     fn expression_of_kind(&mut self, expression: &Expression, scope: &mut NameScope<'_>) -> Result<TypedExpr> {

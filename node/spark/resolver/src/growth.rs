@@ -10,11 +10,9 @@ use datafusion::logical_expr::utils::split_conjunction;
 use shoal_arrow::error::external;
 use shoal_arrow::walk::Walk;
 use shoal_types::Error;
+use shoal_types::limits::MERGED_DEPTH_MAX;
 
 use crate::column::ComputedField;
-
-/// How deep the expressions of projections may nest together. The optimizer merges them, on a stack of fixed size.
-const MERGED_DEPTH_MAX: usize = 4_000;
 
 /// The most terms of all filters. The optimizer merges filters, and gives them a level for each term.
 const FILTER_TERMS_MAX: usize = 20_000;

@@ -2,13 +2,14 @@
 
 use shoal_spark_plan::{SparkType, StructField, spark_error, unsupported};
 use shoal_types::Result;
+use shoal_types::limits::TYPE_DEPTH_MAX;
 
 use crate::interval::FIELDS;
 use crate::parser::SqlParser;
 use crate::token::TokenKind;
 
-/// Types nest at most this deep.
-const TYPE_DEPTH_MAX: usize = 60;
+/// The levels of the deepest column, with the struct of a schema around it and the simple type within it.
+const LEVELS_MAX: usize = TYPE_DEPTH_MAX + 2;
 
 impl SqlParser<'_> {
     /// Parses `array<int>` or `id int, name string`.
@@ -24,12 +25,12 @@ impl SqlParser<'_> {
     }
 
     pub(crate) fn data_type(&mut self) -> Result<SparkType> {
-        self.type_within(TYPE_DEPTH_MAX)
+        self.type_within(LEVELS_MAX)
     }
 
     /// Parses `name [:] type [NOT NULL] [COMMENT 'text']`.
     pub(crate) fn column(&mut self) -> Result<StructField> {
-        self.field_within(TYPE_DEPTH_MAX)
+        self.field_within(LEVELS_MAX)
     }
 
     fn field_within(&mut self, levels: usize) -> Result<StructField> {

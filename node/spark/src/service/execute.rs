@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message;
+use shoal_budget::Purpose;
 use shoal_spark_plan::{Plan, RelationId, RelationKind, SparkType, Statement, StructField, spark_error};
 use shoal_spark_protocol::{decode_plan, encode_local_relation, encode_type, is_sql_command};
 use shoal_types::{Error, Result};
@@ -73,8 +74,9 @@ impl CallerService {
                 None => Execution { runner, client }.run(plan, origin).await,
             }
         };
+        let memory = self.peer.account(Purpose::Answers);
         let operation =
-            session.operations.find_or_start(&id, || Operation::start(id.clone(), tags, resumption, work))?;
+            session.operations.find_or_start(&id, || Operation::start(id.clone(), tags, resumption, &memory, work))?;
         responses(self.peer, &session, &operation, after)
     }
 }

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
+use shoal_budget::Purpose;
 use shoal_runtime::Peer;
 use shoal_spark_plan::{Settings, spark_error};
 use shoal_types::{Caller, Error, KeyId, Result};
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::store::{SessionStore, moved};
@@ -43,19 +43,13 @@ pub(crate) struct SessionRegistry {
     all: Mutex<BTreeMap<SessionKey, Arc<Session>>>,
     /// They last as long as their key has a session.
     global_views: Mutex<BTreeMap<Option<KeyId>, Weak<Mutex<TemporaryViews>>>>,
-    memory: Arc<Semaphore>,
     /// Keeps two requests from opening the same session.
     opening: [tokio::sync::Mutex<()>; AT_ONCE],
 }
 
 impl SessionRegistry {
     pub(crate) fn new() -> Self {
-        Self {
-            all: Mutex::default(),
-            global_views: Mutex::default(),
-            memory: SessionMemory::of_peer(),
-            opening: Default::default(),
-        }
+        Self { all: Mutex::default(), global_views: Mutex::default(), opening: Default::default() }
     }
 
     /// Returns a session. It is taken over from another peer, or begun at its first request.
@@ -92,8 +86,12 @@ impl SessionRegistry {
         let user = peer.caller().key().map(|key| key.name.to_string());
         let user =
             user.or(Some(address.user.clone()).filter(|user| !user.is_empty())).unwrap_or(Settings::default().user);
-        let mut session =
-            Session::new(address.id.clone(), user, SessionMemory::within(&self.memory), self.views_of(key.0));
+        let mut session = Session::new(
+            address.id.clone(),
+            user,
+            SessionMemory::within(peer.account(Purpose::Sessions)),
+            self.views_of(key.0),
+        );
         let record = peer.session_record(&["spark", &address.user, &address.id])?;
         session.store = record.map(|record| SessionStore::new(peer.clone(), record));
         let session = Box::pin(session.take_over(observed_id, may_begin)).await?;

@@ -71,6 +71,21 @@ fn what_a_guest_reads_or_has_not_named_yet_is_kept_from_both_kinds_of_collection
 }
 
 #[test]
+fn a_guest_that_stalls_again_and_again_is_declared_dead_only_once() {
+    office(3_600 * SECOND, async |mesh| {
+        let (guest, mut deaths) = (mesh.peer(3).id(), Vec::new());
+        for _ in 0..4 {
+            mesh.world.pause(HostId(3), 11 * SECOND);
+            mesh.pass(SECOND * 21 / 2).await;
+            deaths.push((0..3).any(|member| !mesh.peer(member).live().contains(&guest)));
+            mesh.pass(10 * SECOND).await;
+            assert!((0..3).all(|member| mesh.peer(member).live().contains(&guest)));
+        }
+        assert_eq!(deaths, [true, false, false, false]);
+    });
+}
+
+#[test]
 fn a_guest_that_wakes_names_no_chunks_that_were_collected_meanwhile() {
     office(3_600 * SECOND, async |mesh| {
         let (peer, body) = (mesh.peer(3), slowly(&mesh.world, 1, SECOND));

@@ -243,7 +243,7 @@ pub(super) fn without_prefixes(message: &str) -> &str {
 pub(super) fn plain(message: &str) -> String {
     let message = without_prefixes(message);
     // A regex error draws the pattern with a marker; its last line gives the reason.
-    if message.starts_with("regex parse error") {
+    if message.trim_start_matches("Regular expression did not compile: ").starts_with("regex parse error") {
         let why = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
         return format!("the regular expression cannot be read: {why}");
     }

@@ -1,5 +1,7 @@
+use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
 
+use futures::FutureExt;
 use shoal_types::Error;
 
 use super::*;
@@ -79,4 +81,62 @@ async fn an_intent_keeps_out_writers_that_do_not_know_it() {
         serde_json::from_str(str::from_utf8(&intent).unwrap().lines().nth(1).unwrap()).unwrap();
     assert_eq!(fence["protocol"]["minReaderVersion"], 1);
     assert_eq!(fence["protocol"]["writerFeatures"], serde_json::json!(["appendOnly", "invariants", "heldByShoal"]));
+}
+
+/// Commits jointly, while another writer appends to the first table in each of the first `stalls` checks.
+async fn commit_stalling(tables: &[Table; 2], stalls: usize, verdict: Result<()>) -> Result<()> {
+    let checks = AtomicUsize::new(0);
+    let check = || {
+        let (nth, verdict) = (checks.fetch_add(1, SeqCst), verdict.clone());
+        async move {
+            if nth < stalls {
+                tables[0].append(&format!("new-{nth}")).await;
+            }
+            verdict
+        }
+        .boxed()
+    };
+    commit_jointly(("joint", "first"), emptying(tables).await, Vec::new(), Some(&check)).await
+}
+
+#[tokio::test]
+async fn a_commit_whose_intents_another_writer_releases_puts_them_again_a_bounded_number_of_times() {
+    let tables = two_tables().await;
+    commit_stalling(&tables, 2, Ok(())).await.unwrap();
+    assert_eq!(tables[0].paths().await, ["new-0", "new-1"]);
+    assert!(is_empty(&tables[1]).await);
+
+    let tables = two_tables().await;
+    assert!(matches!(commit_stalling(&tables, usize::MAX, Ok(())).await, Err(Error::Conflict { .. })));
+    assert_eq!(tables[1].paths().await, ["old"]);
+}
+
+#[tokio::test]
+async fn the_next_attempt_makes_a_commit_that_has_stopped_at_any_call_and_was_overtaken() {
+    for calls in 0.. {
+        let tables = two_tables().await;
+        let (parts, again, store) = (emptying(&tables).await, emptying(&tables).await, &tables[0].store);
+        store.fail_after(calls);
+        let _ = commit_jointly(("joint", "first"), parts, Vec::new(), None).await;
+        let has_failed = store.failing_call.swap(0, SeqCst) <= store.calls.load(SeqCst);
+        tables[0].append("new").await;
+        commit_jointly(("joint", "second"), again, Vec::new(), None).await.unwrap();
+        assert_eq!(tables[0].paths().await, ["new"], "{calls}");
+        assert!(is_empty(&tables[1]).await, "{calls}");
+        if !has_failed {
+            return;
+        }
+    }
+}
+
+#[tokio::test]
+async fn no_attempt_makes_a_commit_whose_check_another_has_reported_as_failed() {
+    for stalls in [0, 1] {
+        let tables = two_tables().await;
+        let (again, violation) = (emptying(&tables).await, Error::invalid("a key is violated", ""));
+        assert_eq!(commit_stalling(&tables, stalls, Err(violation.clone())).await, Err(violation));
+        let repeated = commit_jointly(("joint", "second"), again, Vec::new(), None).await;
+        assert!(matches!(repeated, Err(Error::Conflict { .. })), "{repeated:?}");
+        assert_eq!(tables[1].paths().await, ["old"]);
+    }
 }

@@ -127,3 +127,20 @@ async fn a_table_gets_its_old_name_back_with_its_checkpoints() {
     assert!(old.commit(&slow, &[]).await.is_err());
     assert_eq!(old.append("d").await, 4);
 }
+
+#[tokio::test]
+async fn a_rename_that_stalls_at_any_call_while_another_peer_reads_the_table_is_made() {
+    for calls in 0..30 {
+        let (old, _) = table_with_history().await;
+        let (new, snapshot) = (old.beside("c/u"), old.latest().await);
+        let mut renaming = Box::pin(old.log.rename(&snapshot, &new.log, "rename", None));
+        let until = old.store.calls.load(SeqCst) + calls;
+        while old.store.calls.load(SeqCst) < until {
+            assert!(futures::poll!(&mut renaming).is_pending());
+            tokio::task::yield_now().await;
+        }
+        old.is_there().await;
+        renaming.await.unwrap_or_else(|error| panic!("{calls}: {error}"));
+        assert!(new.is_there().await && !old.is_there().await, "{calls}");
+    }
+}

@@ -222,3 +222,23 @@ fn a_sink_does_all_upkeep_that_is_not_turned_off_and_others_what_is_turned_on() 
     let unknown = [("delta.logRetentionDuration", "long"), (FILE_RETENTION, "long")];
     assert_eq!(upkeep(&unknown, true), (true, None, None));
 }
+
+#[tokio::test]
+async fn a_purge_leaves_one_version_and_no_trace_of_a_removed_file() {
+    let table = Table::with_files(&["kept", "k=secret/gone"]).await;
+    table.commit(&table.begin("delete", ReadsTable, &["k=secret/gone"]).await, &[]).await.unwrap();
+    let (overtaken, deleted) = (table.begin("overtaken", BlindAppend, &[]).await, table.latest().await);
+    table.log.write_checkpoint(1, &deleted.anchor).await.unwrap();
+    let fence = Transaction { metadata: Some(deleted.metadata.clone()), ..table.begin("fence", Rearranges, &[]).await };
+    let version = table.commit(&fence, &[]).await.unwrap();
+    for _ in 0..2 {
+        table.log.purge_before(version).await.unwrap();
+    }
+
+    let listing = table.log.list().await.unwrap();
+    assert_eq!(Vec::from_iter(listing.versioned(|_| true).map(|(at, _)| at)), [2, 2]);
+    assert_eq!(Vec::from_iter(table.log.mentioned_files(&listing, version).await.unwrap().into_keys()), ["kept"]);
+    assert!(table.commit(&overtaken, &["late"]).await.is_err());
+    assert_eq!(table.append("new").await, 3);
+    assert_eq!(table.paths().await.len(), 2);
+}

@@ -42,18 +42,8 @@ impl FrameEncoder {
     /// Encodes a batch. An empty batch gives no frames.
     pub fn encode(&mut self, batch: &RecordBatch) -> Result<Vec<Bytes>> {
         let mut frames = Vec::new();
-        let rows = batch.num_rows();
-        let bytes = row_bytes(batch).max(1);
-        let step = if bytes <= MESSAGE_BYTES_TARGET {
-            rows.max(1)
-        } else {
-            (rows as u128 * MESSAGE_BYTES_TARGET as u128 / bytes as u128).clamp(1, rows.max(1) as u128) as usize
-        };
-        for at in (0..rows).step_by(step) {
-            let slice = batch.slice(at, step.min(rows - at));
-            // A slice of text would be sent with the text of all rows.
-            let slice = if step < rows { compact(&slice).map_err(bug)? } else { slice };
-            frames.extend(self.encode_message(&slice)?);
+        for slice in message_slices(batch.clone()) {
+            frames.extend(self.encode_message(&slice?)?);
         }
         Ok(frames)
     }
@@ -65,6 +55,22 @@ impl FrameEncoder {
         self.message_bytes = message.len();
         Ok(frames_of(message.into()))
     }
+}
+
+/// Cuts a batch into the rows of each message, lazily.
+fn message_slices(batch: RecordBatch) -> impl Iterator<Item = Result<RecordBatch>> {
+    let rows = batch.num_rows();
+    let bytes = row_bytes(&batch).max(1);
+    let step = if bytes <= MESSAGE_BYTES_TARGET {
+        rows.max(1)
+    } else {
+        (rows as u128 * MESSAGE_BYTES_TARGET as u128 / bytes as u128).clamp(1, rows.max(1) as u128) as usize
+    };
+    (0..rows).step_by(step).map(move |at| {
+        let slice = batch.slice(at, step.min(rows - at));
+        // A slice of text would be sent with the text of all rows.
+        if step < rows { compact(&slice).map_err(bug) } else { Ok(slice) }
+    })
 }
 
 /// Splits a message into frames of at most [`wire::FRAME_BYTES_MAX`] bytes.
@@ -103,8 +109,12 @@ pub(super) fn answer_frames(
     let kept = output.bucket(bucket)?;
     let (mut encoder, schema) = FrameEncoder::with_compression(&output.schema, compression)?;
     let columns = Arc::clone(&output.schema);
-    let encoded =
-        kept.parts.clone().into_iter().map(move |part| encoder.encode(&part.read(&columns)?.rows)).flat_map(one_by_one);
+    let slices = kept.parts.clone().into_iter().flat_map(move |part| {
+        let (rows, error) =
+            part.read(&columns).map_or_else(|error| (None, Some(error)), |part| (Some(part.rows), None));
+        rows.into_iter().flat_map(message_slices).chain(error.map(Err))
+    });
+    let encoded = slices.map(move |slice| encoder.encode_message(&slice?)).flat_map(one_by_one);
     let mut spilled: Box<dyn Iterator<Item = Result<Bytes>> + Send> =
         Box::new(schema.into_iter().map(Ok).chain(spilled_frames(output, bucket)));
     if compression.is_none() && !kept.spans.is_empty() {

@@ -17,11 +17,11 @@ use datafusion::physical_expr::window::{PlainAggregateWindowExpr, SlidingAggrega
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec, create_window_expr};
 use shoal_arrow::allowance;
+use shoal_arrow::cancellation::Cancellation;
 use shoal_arrow::error::external;
 use shoal_arrow::walk::Walk;
 use shoal_types::Error;
 
-use super::Cancellation;
 use super::map_batches::{Batches, MapBatchesExec};
 
 /// Smaller values are not counted: they grow no faster than the rows.

@@ -8,9 +8,10 @@ use bytes::Bytes;
 use datafusion::common::Result as DfResult;
 use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::Result as ParquetResult;
-use parquet::file::metadata::{FileMetaData, PageIndexPolicy, ParquetMetaData, ParquetMetaDataReader};
+use parquet::file::metadata::{FileMetaData, PageIndexPolicy, ParquetMetaData};
 use parquet::file::properties::WriterProperties;
 use parquet::file::writer::SerializedFileWriter;
+use shoal_arrow::parquet_footer::read_footer;
 
 use super::pieces::{Out, PieceWriter};
 use super::rows::{parquet_error, parquet_writer};
@@ -51,7 +52,7 @@ impl ParquetJoiner {
     }
 
     pub(super) async fn push(&mut self, file: Bytes) -> DfResult<()> {
-        let footer = read_footer(&file).map_err(parquet_error)?;
+        let footer = read_footer(&file, PageIndexPolicy::Optional).map_err(parquet_error)?;
         if footer.file_metadata().num_rows() == 0 {
             self.empty = Some(file);
             return Ok(());
@@ -94,10 +95,6 @@ impl ParquetJoiner {
         let Some(writer) = self.writer.take() else { return Ok(()) };
         self.pieces.push(&writer.into_inner().map_err(parquet_error)?).await
     }
-}
-
-fn read_footer(file: &Bytes) -> ParquetResult<ParquetMetaData> {
-    ParquetMetaDataReader::new().with_page_index_policy(PageIndexPolicy::Optional).parse_and_finish(file)
 }
 
 /// The key-value metadata has the Arrow schema, from which Parquet's follows.

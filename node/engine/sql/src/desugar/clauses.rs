@@ -20,12 +20,14 @@ use shoal_arrow::error::source_position;
 use shoal_types::{Error, Result};
 
 use super::{pivot, row_comparisons, table_functions, tuple_in};
+use crate::copied_operands::check_copying_depth;
 use crate::table_statement::cast;
 use crate::walk::{flow, walk};
 use crate::{limits, tree};
 
 pub(super) fn desugar(statement: &mut Statement) -> Result<()> {
     let Statement::Statement(statement) = statement else { return Ok(()) };
+    check_copying_depth(statement)?;
     walk(statement, &mut ClauseRewriter { expressions: 0 })?;
     limits::check(statement)
 }

@@ -46,7 +46,7 @@ pub(super) fn desugar(statement: &mut Statement) {
     });
 }
 
-fn is_aggregate(expr: &Expr) -> bool {
+pub(crate) fn is_aggregate(expr: &Expr) -> bool {
     let Expr::Function(call) = expr else { return false };
     call.over.is_some() || AGGREGATES.contains(&call.name.to_string().to_lowercase())
 }

@@ -19,9 +19,10 @@ use shoal_arrow::function_names::{JSON_EXTRACT, JSON_EXTRACT_TEXT};
 use shoal_types::{Error, Result};
 
 use super::{OTHER_NAMES, YIELDING_RULES, interval_arithmetic, output_names, time_formats, timestamps, window_macros};
+use crate::copied_operands::substitute;
 use crate::dialect::ShoalDialect;
-use crate::walk::{count_expressions, rewrite_expressions, walk};
-use crate::{limits, tree};
+use crate::tree;
+use crate::walk::walk;
 
 /// Each macro's call and expansion. Calls with another number of arguments are left to DataFusion,
 /// which knows some of the names too.
@@ -130,7 +131,7 @@ pub(crate) const RULES: &[(&str, &str)] = &[
 ];
 
 struct FunctionMacro {
-    parameters: Vec<String>,
+    parameters: Vec<Expr>,
     meaning: Expr,
     /// Whether the expansion says where the call's window goes.
     has_window: bool,
@@ -168,7 +169,7 @@ impl Overloads {
             |sql: &str| Parser::new(&ShoalDialect).try_with_sql(sql).and_then(|mut parser| parser.parse_expr()).ok();
         let rule = |(call, meaning): &(&str, &str)| {
             let Some(Expr::Function(call)) = parsed(call) else { return None };
-            let parameters: Vec<String> = arguments(&call)?.iter().map(ToString::to_string).collect();
+            let parameters = arguments(&call)?.into_iter().cloned().collect();
             Some(FunctionMacro { parameters, meaning: parsed(meaning)?, has_window: self.has_window })
         };
         self.parsed.get_or_init(|| self.rules.iter().filter_map(rule).collect())
@@ -345,20 +346,12 @@ const UNITS: [&str; 9] = ["microsecond", "millisecond", "second", "minute", "hou
 
 /// Expands a macro with the arguments and clauses of the call.
 fn expand_macro(call: &Function, rule: &FunctionMacro) -> Result<Expr> {
-    let given = arguments(call).unwrap_or_default();
-    let mut meant = rule.meaning.clone();
-    rewrite_expressions(&mut meant, |part| {
-        if let Expr::Identifier(name) = part
-            && let Some(at) = rule.parameters.iter().position(|parameter| *parameter == name.value)
-        {
-            *part = match given[at] {
-                simple @ (Expr::Identifier(_) | Expr::Value(_) | Expr::Function(_) | Expr::Lambda(_)) => simple.clone(),
-                other => Expr::Nested(Box::new(other.clone())),
-            };
-        }
-    });
-    // A macro may copy an argument, so nested calls multiply.
-    limits::check_expressions(count_expressions(&meant))?;
+    let operand = |given: &Expr| match given {
+        Expr::Identifier(_) | Expr::Value(_) | Expr::Function(_) | Expr::Lambda(_) => given.clone(),
+        _ => tree::nested(given.clone()),
+    };
+    let given = arguments(call).unwrap_or_default().into_iter().map(operand).collect();
+    let mut meant = substitute(rule.meaning.clone(), &rule.parameters, given)?;
     if rule.has_window {
         window_macros::apply_window(call, &mut meant);
     } else {

@@ -43,7 +43,7 @@ pub(super) fn desugar(expr: &mut Expr) -> Result<()> {
 }
 
 /// Returns the values of `(a, b)` or `row(a, b)`.
-pub(super) fn values(row: &Expr) -> Option<Vec<&Expr>> {
+pub(crate) fn values(row: &Expr) -> Option<Vec<&Expr>> {
     match tree::without_parentheses(row) {
         Expr::Tuple(values) => Some(values.iter().collect()),
         Expr::Function(call) if tree::function_name(call) == "row" => Some(tree::arguments(call)),

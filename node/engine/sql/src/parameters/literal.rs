@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 
 use datafusion::sql::sqlparser::tokenizer::Token;
 use serde_json::value::RawValue;
+use shoal_types::limits::TYPE_DEPTH_MAX;
 use shoal_types::{Error, Result};
 
 use super::PlaceholderSite;
-
-/// How deep lists may nest.
-const NESTING_MAX: usize = 32;
 
 const TYPES: &str = "a value is null, true, false, a number, a text, an array, or an object such as \
                      {\"date\": \"2026-01-31\"} with one of the keys integer, double, decimal, bytes, date, time, \
@@ -39,7 +37,7 @@ impl ParameterValue {
 
     fn decode_nested(json: &str, depth: usize) -> Option<Self> {
         let items = |json: &str| {
-            let items: Vec<&RawValue> = serde_json::from_str(json).ok().filter(|_| depth < NESTING_MAX)?;
+            let items: Vec<&RawValue> = serde_json::from_str(json).ok().filter(|_| depth < TYPE_DEPTH_MAX)?;
             items.iter().map(|item| Self::decode_nested(item.get(), depth + 1)).collect::<Option<Vec<Self>>>()
         };
         Some(match json.bytes().next()? {

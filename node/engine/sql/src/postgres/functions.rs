@@ -15,12 +15,13 @@ use super::casts::{constant_text, type_number};
 use super::integer_rows::are_integers;
 use super::padded_names::with_padded_names;
 use super::{SERVER_VERSION, StrictRewrite, TypedRewrite, aggregates, patterns};
+use crate::copied_operands::substitute;
 use crate::dialect::ShoalDialect;
 use crate::session::SessionSettings;
 use crate::table_statement::cast;
+use crate::tree;
 use crate::unsupported::SCALAR;
-use crate::walk::{any_expression, count_expressions, rewrite_expressions};
-use crate::{limits, tree};
+use crate::walk::{any_expression, count_expressions};
 
 /// The calls that mean the same, and their meaning in Shoal's dialect.
 const RULES: &[(&str, &str)] = &[
@@ -158,14 +159,8 @@ pub(super) fn is_scalar(call: &Function) -> bool {
 /// Returns the meaning of a call by its rule.
 pub(super) fn expanded(name: &str, arguments: &[&Expr]) -> Result<Expr> {
     let rule = MACROS.get(&(name.to_owned(), arguments.len()));
-    let (parameters, mut meaning) = rule.cloned().ok_or_else(|| Error::bug(format!("there is no rule for {name}")))?;
-    rewrite_expressions(&mut meaning, |part| {
-        if let Some(at) = parameters.iter().position(|parameter| parameter == part) {
-            *part = arguments[at].clone();
-        }
-    });
-    // A rule may copy an argument, so nested calls multiply.
-    limits::check_expressions(count_expressions(&meaning)).map(|()| meaning)
+    let (parameters, meaning) = rule.cloned().ok_or_else(|| Error::bug(format!("there is no rule for {name}")))?;
+    substitute(meaning, &parameters, arguments.iter().copied().cloned().collect())
 }
 
 /// Expands the calls that stand for other syntax of PostgreSQL, which is then rewritten in turn.

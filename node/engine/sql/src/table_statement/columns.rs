@@ -2,15 +2,13 @@
 
 use datafusion::sql::sqlparser::ast::{Array, DataType, Expr, Ident, Query, SelectItem, TimezoneInfo};
 use datafusion::sql::sqlparser::tokenizer::Token;
+use shoal_types::limits::TYPE_DEPTH_MAX;
 
 use super::declared_rules::{CONSTRAINTS, DeclaredCheck, DeclaredRules};
 use super::keys::{DeclaredIdentity, DeclaredKey};
 use super::parser::{ParseResult, StatementParser, refuse, refuse_unsupported};
 use super::tree::{call, cast, named, select, text};
 use crate::postgres::DeclaredType;
-
-/// How deep structs and maps may nest.
-const DEPTH_MAX: usize = 32;
 
 /// Declared columns. [`QueryPart::Columns`](super::QueryPart) gives their names and types.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -144,8 +142,8 @@ impl StatementParser {
 
     /// Parses a type, and returns an expression that has it and its name. CAST knows neither `STRUCT(…)` nor `MAP(…)`.
     fn sample_of_type(&mut self, depth: usize) -> ParseResult<(Expr, String)> {
-        if depth > DEPTH_MAX {
-            return refuse(format!("a type nests more than {DEPTH_MAX} deep"), "flatten it");
+        if depth > TYPE_DEPTH_MAX {
+            return refuse(format!("a type nests more than {TYPE_DEPTH_MAX} levels deep"), "flatten it");
         }
         let list = |item| Expr::Array(Array { elem: vec![item], named: false });
         let has_parts = self.inner.peek_nth_token_ref(1).token == Token::LParen;
@@ -166,7 +164,8 @@ impl StatementParser {
             return Ok((cast(text(None), plain_type(parsed, &written)), written));
         };
         self.inner.expect_token(&Token::RParen)?;
-        for _ in depth..DEPTH_MAX {
+        // One more than the limit, so that the column is refused for its depth.
+        for _ in depth..=TYPE_DEPTH_MAX {
             if self.inner.consume_tokens(&[Token::LBracket, Token::RBracket]) {
                 sample = list(sample);
             }

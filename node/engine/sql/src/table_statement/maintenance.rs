@@ -11,9 +11,12 @@ use crate::words::is_word;
 const UNITS_MS: [(&str, f64); 3] = [("MINUTE", 60_000.0), ("HOUR", 3_600_000.0), ("DAY", 86_400_000.0)];
 
 impl StatementParser {
-    /// `VACUUM name [RETAIN n HOURS] [FORCE] [DRY RUN]`.
+    /// `VACUUM name [RETAIN n HOURS] [FORCE] [DRY RUN]`, or `VACUUM name PURGE`.
     pub(super) fn vacuum(&mut self) -> ParseResult<(TableName, TableAction)> {
         let (name, retain_ms) = (self.table_name()?, self.retain_ms()?);
+        if retain_ms.is_none() && self.take("PURGE") {
+            return Ok((name, TableAction::Purge));
+        }
         let (is_forced, is_dry_run) = (self.take("FORCE"), self.take("DRY RUN"));
         let is_forced = is_forced || self.take("FORCE");
         if is_forced && retain_ms.is_none() {

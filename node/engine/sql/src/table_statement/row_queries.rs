@@ -15,8 +15,8 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, OrderByExpr, Query, SelectItem,
-    TableFactor, TableWithJoins, UnaryOperator, Value, VisitorMut, WindowSpec, WindowType,
+    BinaryOperator, DataType, Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, OrderByExpr, Query,
+    SelectItem, TableFactor, TableWithJoins, UnaryOperator, Value, VisitorMut, WindowSpec, WindowType,
 };
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, ErrorCode, Result};
@@ -24,10 +24,11 @@ use shoal_types::{Error, ErrorCode, Result};
 use super::qualifiers::{last_of, qualifier_of};
 use super::row_change::{ChangeClause, ClauseEffect, ClauseRows, NewValues, RowChange};
 use super::tree::{
-    alias, all_of, alone, and, call, case, column, derived_table, named, number, quoted, select, table, text, under,
+    alias, all_of, alone, and, call, case, cast, column, derived_table, named, number, quoted, select, table, text,
+    under,
 };
 use crate::tree::binary;
-use crate::walk::{visit_expressions, walk};
+use crate::walk::{count_expressions, visit_expressions, walk};
 
 /// The name under which the engine registers the files of the table that a statement changes.
 pub const TARGET_TABLE: &str = "__shoal_target";
@@ -39,6 +40,10 @@ const ROW: &str = "__shoal_row";
 /// True on its side of the join, and NULL where that side has no row.
 const IS_THERE: &str = "__shoal_is_there";
 const CLAUSE: &str = "__shoal_clause";
+
+/// Each column gets its own copy of conditions up to this size. The optimizer can then drop the branches that a part
+/// of the join never takes.
+const COPIED_EXPRESSIONS_MAX: usize = 64;
 
 /// What happens to a row; the last column of [`QueryPart::ChangedRows`](super::QueryPart).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,6 +67,10 @@ impl RowAction {
     pub const STORED: &str = "__shoal_stored";
     /// `single_match(action, rank)` gives the action for the match of a row with this rank, or fails if it has two.
     pub const SINGLE_MATCH: &str = "__shoal_single_match";
+
+    /// The column that tells which clause of a MERGE applies to a row. The query has it as NULL, and the engine computes
+    /// it from the condition `column = value`.
+    pub const MERGE_CLAUSE: &str = "__shoal_merge_clause";
 }
 
 /// What the query of changed rows must do besides. The table has row ids for it.
@@ -138,7 +147,7 @@ impl RowChange {
     }
 
     pub(super) fn changed_rows(&self, columns: &[String], handling: Option<MatchHandling>) -> Result<Box<Query>> {
-        let (from, clause) = self.rows_and_clause(columns)?;
+        let (from, clause, definition) = self.rows_and_clause(columns)?;
         let mut arms = vec![Vec::new(); columns.len()];
         for (at, this) in self.clauses.iter().enumerate() {
             for (index, mut value) in self.new_values(this, columns)? {
@@ -157,7 +166,7 @@ impl RowChange {
             .enumerate();
         let ids = handling.iter().flat_map(|_| [FILE, ROW]).map(|id| named(column(&self.target, id), id));
         let projection = values.map(|(at, value)| named(value, output_name(at))).chain(ids).collect();
-        let rows = select(projection, vec![from], None, Vec::new());
+        let rows = select(projection, vec![from], definition, Vec::new());
         let rows = match handling {
             Some(handling) => handling.apply(rows, columns.len(), old.len()),
             None => rows,
@@ -212,8 +221,9 @@ impl RowChange {
         table(ObjectName::from(vec![quoted(TARGET_TABLE)]), None, Some(alias(self.target.clone())))
     }
 
-    /// Returns the rows that the clauses look at, and the index of the clause that applies to each.
-    fn rows_and_clause(&self, columns: &[String]) -> Result<(TableWithJoins, Expr)> {
+    /// Returns the rows that the clauses look at, the index of the clause that applies to each, and the definition of
+    /// [`RowAction::MERGE_CLAUSE`] if that is the index.
+    fn rows_and_clause(&self, columns: &[String]) -> Result<(TableWithJoins, Expr, Option<Expr>)> {
         let mut arms = Vec::with_capacity(self.clauses.len());
         for (at, clause) in self.clauses.iter().enumerate() {
             let mut condition = self.condition_of(clause).unwrap_or_else(truth);
@@ -230,17 +240,22 @@ impl RowChange {
         let with = |rows, item, name: &Ident| derived_table(all_of(rows, Some(item)), alias(name.clone()));
         let Some((source, on)) = &self.source else {
             let rows = with(self.target_table(), named(clause, CLAUSE), &self.target);
-            return Ok((alone(rows), column(&self.target, CLAUSE)));
+            return Ok((alone(rows), column(&self.target, CLAUSE), None));
         };
         refuse_volatile(on)?;
-        let target = with(self.target_table(), named(truth(), IS_THERE), &self.target);
+        let mut target = with(self.target_table(), named(truth(), IS_THERE), &self.target);
         let source = with(source.clone(), named(truth(), IS_THERE), &self.source_name());
         let kind = match (self.removes_rows(), self.inserts()) {
             (true, true) => JoinOperator::FullOuter,
             (true, false) => JoinOperator::LeftOuter,
             (false, _) => JoinOperator::RightOuter,
         };
-        Ok((join(target, source, kind, on), clause))
+        if count_expressions(&clause) <= COPIED_EXPRESSIONS_MAX {
+            return Ok((join(target, source, kind, on), clause, None));
+        }
+        target = with(target, named(cast(text(None), DataType::BigInt(None)), RowAction::MERGE_CLAUSE), &self.target);
+        let computed = column(&self.target, RowAction::MERGE_CLAUSE);
+        Ok((join(target, source, kind, on), computed.clone(), Some(binary(computed, BinaryOperator::Eq, clause))))
     }
 
     pub(super) fn source_name(&self) -> Ident {

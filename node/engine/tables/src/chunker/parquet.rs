@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use parquet::errors::ParquetError;
-use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader};
+use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData};
+use shoal_arrow::parquet_footer::read_footer;
 use shoal_chunker::{CutLimits, Spool, SpoolDir, SpoolStorage};
 use shoal_ports::{Cut, Cutter, CutterMemory};
 use shoal_types::{Error, Format, Result};
@@ -95,7 +96,7 @@ impl ParquetCutter {
             return Err(self.bad("its footer is longer than 256 MiB"));
         }
         // The bytes are untrusted: an assertion in the decoder must not end the process.
-        let metadata = catch_unwind(AssertUnwindSafe(|| read_footer(&mut self.spool)))
+        let metadata = catch_unwind(AssertUnwindSafe(|| spooled_footer(&mut self.spool)))
             .map_err(|_| self.bad("its footer contradicts itself"))?
             .map_err(|error| self.bad(&format!("its footer cannot be read: {error}")))?;
         let groups = self.extents(&metadata, footer)?;
@@ -201,11 +202,10 @@ impl Cutter for ParquetCutter {
 }
 
 /// Parses the Parquet footer at the end of a spool.
-fn read_footer(spool: &mut Spool) -> Result<ParquetMetaData, ParquetError> {
-    let reader = ParquetMetaDataReader::new();
+fn spooled_footer(spool: &mut Spool) -> Result<ParquetMetaData, ParquetError> {
     match spool.storage() {
-        SpoolStorage::Memory(memory) => lend_bytes(memory, |bytes| reader.parse_and_finish(bytes)),
-        SpoolStorage::File(file) => reader.parse_and_finish(file),
+        SpoolStorage::Memory(memory) => lend_bytes(memory, |bytes| read_footer(bytes, PageIndexPolicy::Skip)),
+        SpoolStorage::File(file) => read_footer(file, PageIndexPolicy::Skip),
     }
 }
 

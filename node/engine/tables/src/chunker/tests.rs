@@ -6,9 +6,10 @@ use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};
 use bytes::Bytes;
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
-use parquet::file::metadata::ParquetMetaDataReader;
+use parquet::file::metadata::PageIndexPolicy;
 use parquet::file::properties::WriterProperties;
 use proptest::prelude::*;
+use shoal_arrow::parquet_footer::read_footer;
 use shoal_ports::Cutter;
 use shoal_types::{Error, Format};
 
@@ -149,7 +150,7 @@ fn parquet(groups: usize, rows: usize) -> Bytes {
 
 /// The first byte of each row group.
 fn group_starts(file: &Bytes) -> Vec<usize> {
-    let metadata = ParquetMetaDataReader::new().parse_and_finish(file).unwrap();
+    let metadata = read_footer(file, PageIndexPolicy::Skip).unwrap();
     metadata.row_groups().iter().map(|group| group.column(0).byte_range().0 as usize).collect()
 }
 

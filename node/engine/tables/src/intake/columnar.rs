@@ -13,6 +13,7 @@ use bytes::Bytes;
 use datafusion::datasource::physical_plan::parquet::Int96Coercer;
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder};
 use shoal_arrow::batches::BATCH_ROWS;
+use shoal_arrow::parquet_footer::read_arrow_footer;
 use shoal_types::{Error, Result};
 
 use super::members::ColumnFinder;
@@ -29,7 +30,7 @@ pub(super) fn read_arrow(rows: &mut RecordCollector<'_>, bytes: &Bytes) -> Resul
 pub(super) fn read_parquet(rows: &mut RecordCollector<'_>, bytes: &Bytes) -> Result<()> {
     let target = rows.target;
     let unreadable = |error| target.bad(format!("it cannot be read as Parquet: {error}"), RESEND);
-    let mut footer = ArrowReaderMetadata::load(bytes, ArrowReaderOptions::new()).map_err(unreadable)?;
+    let mut footer = read_arrow_footer(bytes, ArrowReaderOptions::new()).map_err(unreadable)?;
     if let Some(far) = Int96Coercer::new(footer.parquet_schema(), footer.schema(), &INT96_UNIT).coerce() {
         let options = ArrowReaderOptions::new().with_schema(Arc::new(far));
         footer = ArrowReaderMetadata::try_new(Arc::clone(footer.metadata()), options).map_err(unreadable)?;

@@ -9,6 +9,7 @@ use datafusion::common::{Result as DfResult, exec_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 use shoal_arrow::allowance;
 use shoal_arrow::function_names::{JSON_CANONICAL, JSON_CONTAINS, JSON_DELETE, JSON_MERGE};
+use shoal_types::limits::JSON_DEPTH_MAX;
 
 use super::functions::no_json;
 use super::text::JsonType;
@@ -19,8 +20,6 @@ const KEYS: &str = "__json_each_key";
 const VALUES: &str = "__json_each_value";
 const TEXTS: &str = "__json_each_text";
 const ARRAY: &str = "__json_array";
-
-const DEPTH_MAX: usize = 128;
 
 pub fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
     let names = [JSON_MERGE, JSON_CANONICAL, JSON_CONTAINS, JSON_DELETE, HAS_KEY, KEYS, VALUES, TEXTS, ARRAY];
@@ -66,9 +65,9 @@ impl Document {
     }
 
     fn read(parser: &mut JsonParser<'_>, depth: usize) -> Result<Self, JsonReadError> {
-        if depth > DEPTH_MAX {
+        if depth > JSON_DEPTH_MAX {
             return Err(JsonReadError::Syntax {
-                what: format!("it nests more than {DEPTH_MAX} deep"),
+                what: format!("it nests more than {JSON_DEPTH_MAX} deep"),
                 at: parser.at(),
             });
         }

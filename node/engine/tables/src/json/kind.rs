@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Schema};
 use indexmap::IndexMap;
+use shoal_types::limits::TYPE_DEPTH_MAX;
 
 use super::objects::{line_end, may_be_cut};
 use super::text::JsonType;
@@ -11,9 +12,6 @@ use super::{JsonParser, JsonReadError, ObjectFinder};
 
 /// Integers with more digits than this are read as text.
 const DIGITS_MAX: u8 = 38;
-
-/// Values nested deeper than this are read as text.
-const DEPTH_MAX: usize = 32;
 
 /// A nested object with more distinct members than this is a map rather than a record, and is read as text.
 const MEMBERS_MAX: usize = 1_000;
@@ -46,7 +44,8 @@ impl InferredType {
     }
 
     fn see_at(&mut self, text: &mut JsonParser<'_>, peek: JsonType, depth: usize) -> Result<(), JsonReadError> {
-        if *self == Self::Null && depth < DEPTH_MAX {
+        // Values that are nested deeper are read as text.
+        if *self == Self::Null && depth < TYPE_DEPTH_MAX {
             match peek {
                 JsonType::Array => *self = Self::List(Box::default()),
                 JsonType::Object => *self = Self::Object(IndexMap::new()),

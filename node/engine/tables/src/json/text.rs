@@ -1,9 +1,8 @@
 //! Parses JSON value by value.
 
-use super::{JsonReadError, usual};
+use shoal_types::limits::JSON_DEPTH_MAX;
 
-/// Values may be nested up to this depth.
-const DEPTH_MAX: usize = 200;
+use super::{JsonReadError, usual};
 
 /// A pull parser for JSON.
 ///
@@ -251,7 +250,7 @@ impl<'t> JsonParser<'t> {
     }
 
     fn skip_at(&mut self, peek: JsonType, depth: usize) -> Result<()> {
-        if depth > DEPTH_MAX {
+        if depth > JSON_DEPTH_MAX {
             return self.expected("fewer values within each other");
         }
         match peek {

@@ -22,8 +22,9 @@ use futures::TryStreamExt;
 use futures::executor::block_on;
 use futures::future::BoxFuture;
 use parquet::arrow::ArrowWriter;
-use parquet::file::metadata::ParquetMetaDataReader;
+use parquet::file::metadata::PageIndexPolicy;
 use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesBuilder, WriterVersion};
+use shoal_arrow::parquet_footer::read_footer;
 use shoal_arrow::value_size::row_bytes;
 use shoal_ports::{Planning, TableFile};
 use shoal_types::{ChunkId, JobPlan};
@@ -89,7 +90,7 @@ fn write(table: &RecordBatch, properties: WriterPropertiesBuilder) -> Bytes {
 }
 
 fn decode(file: &Bytes, table: &RecordBatch) -> DfResult<Vec<Vec<CompactArray>>> {
-    let (schema, metadata) = (table.schema(), Arc::new(ParquetMetaDataReader::new().parse_and_finish(file)?));
+    let (schema, metadata) = (table.schema(), Arc::new(read_footer(file, PageIndexPolicy::Skip)?));
     let fields: Vec<_> = schema.fields().iter().map(AsRef::as_ref).collect();
     let decoder = FileDecoder::new(&ParquetSource::new(table.schema()), &metadata, &fields, 250).unwrap();
     let groups = (0..metadata.num_row_groups()).collect();
@@ -192,7 +193,7 @@ fn filters_keep_the_same_rows_on_compact_columns() {
 fn damaged_pages_give_values_or_an_error() {
     let table = table(5, 3).project(&[0, 1]).unwrap().slice(190, 60);
     let file = write(&table, WriterProperties::builder());
-    let metadata = ParquetMetaDataReader::new().parse_and_finish(&file).unwrap();
+    let metadata = read_footer(&file, PageIndexPolicy::Skip).unwrap();
     let (start, bytes) = metadata.row_group(0).column(1).byte_range();
     let fails = |(at, flip): (usize, u8)| {
         let mut damaged = file.to_vec();

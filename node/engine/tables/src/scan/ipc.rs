@@ -167,7 +167,8 @@ impl<'a> Frame<'a> {
             return Ok(None);
         };
         let message = (!metadata.is_empty()).then(|| root_as_message(metadata)).transpose();
-        let message = message.map_err(|_| broken("the header of a batch cannot be read"))?;
+        let message =
+            message.map_err(|_| broken("the header of a batch is malformed, or a type in it nests too deep"))?;
         let body_bytes = usize::try_from(message.map_or(0, |message| message.bodyLength()))
             .map_err(|_| broken("a batch has a negative length"))?;
         let frame = |(body, rest): (&'a [u8], &[u8])| Self { message, body, bytes: bytes.len() - rest.len() };

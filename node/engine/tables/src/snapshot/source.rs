@@ -63,10 +63,12 @@ impl ByteSource {
             return Ok(Bytes::new());
         }
         if range.end > snapshot.bytes {
-            return Err(Error::bug(format!(
-                "{}..{} of {}, which has {} bytes",
-                range.start, range.end, snapshot.name, snapshot.bytes
-            )));
+            // Ranges come from the file's own footer and indexes.
+            return Err(Error::BadData {
+                object: snapshot.name.clone(),
+                what: format!("it refers to bytes {}..{}, and has only {}", range.start, range.end, snapshot.bytes),
+                hint: "the file is damaged: put it again".into(),
+            });
         }
         match &snapshot.source {
             SnapshotSource::Local { path, modified_ns } => {

@@ -4,8 +4,8 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use globset::GlobBuilder;
 use shoal_arrow::table_kind::TableKind;
+use shoal_glob::Glob;
 use shoal_types::{Error, ErrorCode, Format, Result};
 use tokio::runtime::Handle;
 use zip::result::ZipError;
@@ -137,8 +137,8 @@ fn select<'a>(
         let best = below().map(|entry| entry.rank(kind)).max();
         below().filter(|entry| Some(entry.rank(kind)) == best).collect()
     } else {
-        let glob = GlobBuilder::new(wanted).literal_separator(true).build().map(|glob| glob.compile_matcher());
-        visible().filter(|entry| glob.as_ref().is_ok_and(|glob| glob.is_match(&entry.name))).collect()
+        let glob = Glob::new(wanted)?;
+        visible().filter(|entry| glob.is_match(&entry.name)).collect()
     };
     if selected.is_empty() {
         let names: Vec<&str> = visible().take(NAMES_SHOWN_MAX).map(|entry| entry.name.as_str()).collect();

@@ -14,7 +14,6 @@ use std::sync::Arc;
 use arrow::datatypes::{Schema, SchemaRef, TimeUnit};
 use datafusion::common::parquet_config::DFTimeUnit;
 use datafusion::datasource::physical_plan::parquet::Int96Coercer;
-use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
 use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use parquet::arrow::parquet_to_arrow_schema;
@@ -133,24 +132,14 @@ pub(super) async fn footer(
     footers: &Arc<FileMetadataCache>,
 ) -> Result<Arc<ParquetMetaData>> {
     let meta = SnapshotStore::meta(snapshot);
-    if let Some(footer) = footer_cache::get(footers.as_ref(), &meta) {
-        return Ok(footer);
-    }
     let hint = match &snapshot.source {
         SnapshotSource::Local { .. } => Some(FOOTER_BYTES_GUESS),
         SnapshotSource::Remote(_) => Some(snapshot.tail_bytes() as usize),
         // The footer is a chunk of its own; a guess could reach into the rows before it.
         SnapshotSource::Object(_) | SnapshotSource::Member(_) | SnapshotSource::Lost(_) => None,
     };
-    let metadata = DFParquetMetadata::new(store.as_ref(), &meta)
-        .with_metadata_size_hint(hint)
-        .with_file_metadata_cache(Some(Arc::clone(footers)))
-        .fetch_metadata()
-        .await
-        .map_err(|error| shoal_arrow::error::execution_error(error, &snapshot.name))?;
-    let footer = sanitize_statistics::sanitize_metadata(metadata).map_err(|error| bad(snapshot, error.to_string()))?;
-    footer_cache::put(footers.as_ref(), &meta, &footer);
-    Ok(footer)
+    let footer = footer_cache::load(footers.as_ref(), store.as_ref(), &meta, hint).await;
+    footer.map_err(|error| shoal_arrow::error::execution_error(error.into(), &snapshot.name))
 }
 
 /// Returns one split for each row group. DataFusion scans a row group if the first page of its first column starts in

@@ -23,6 +23,8 @@ enum Mode {
     /// Tells its status, and has no quorum for anything else.
     NoQuorum,
     OtherMesh,
+    /// Tells its status, and breaks the connection of any request for an object.
+    Crashing,
     /// Tells the mesh's status, and passes on the proofs of the first peer.
     Impostor,
     /// Runs this release, and has no route but that of its status.
@@ -92,6 +94,9 @@ impl Mocks {
         let head = String::from_utf8_lossy(&head[..bytes]).into_owned();
         self.heard.lock().unwrap().push((at, head.clone()));
         let mode = self.modes.lock().unwrap()[at];
+        if mode == Mode::Crashing && head.contains("/v1/objects/") {
+            return;
+        }
         let (status, body) = self.answer(at, mode, &head);
         let answer = format!("HTTP/1.1 {status} -\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", body.len());
         let answer = match mode {
@@ -194,6 +199,22 @@ async fn a_write_is_sent_again_only_under_its_id() {
     let removed = client.remove(&name(), PutCondition::Always).await;
     assert!(removed.as_ref().err().is_none_or(ClientError::is_in_doubt), "{removed:?}");
     assert_eq!(mocks.that_heard("DELETE"), [usize::from(removed.is_ok())]);
+}
+
+#[tokio::test]
+async fn a_request_that_has_lost_two_peers_goes_to_no_third_however_often_it_is_repeated() {
+    let mocks = Mocks::start(&[Mode::Crashing; 4]).await;
+    let client = mocks.client_before(Mode::Crashing, None).await;
+    // The mocks come back at once, so the client is led on to each of them.
+    for (at, address) in mocks.addresses.iter().enumerate() {
+        client.route.turn_to(&Address::parse(address, false).unwrap());
+        let body = stream::iter([Ok(Bytes::from_static(b"x"))]);
+        let error = client.put(&name(), None, PutCondition::Always.asked_as(request_id()), body).await.unwrap_err();
+        assert_eq!(matches!(error, ClientError::PeersLost { .. }), at >= 2, "{error}");
+        assert!(error.is_in_doubt() && error.may_be_asked_again() == (at < 2), "{error}");
+    }
+    assert_eq!(mocks.that_heard("PUT"), [0, 1]);
+    assert_eq!(client.jobs().await.unwrap(), [], "other requests go on");
 }
 
 #[tokio::test]

@@ -33,6 +33,17 @@ impl Quarantine {
         Ok(Self { disk, next: AtomicU64::new(next) })
     }
 
+    /// The chunks of which it has a copy.
+    pub(super) fn list(&self) -> io::Result<Vec<ChunkId>> {
+        Ok(self.disk.list(Self::DIR)?.iter().filter_map(|name| chunk_of(name)).collect())
+    }
+
+    /// Deletes all of its copies of a chunk.
+    pub(super) fn remove(&self, id: ChunkId) -> io::Result<()> {
+        let mut names = self.disk.list(Self::DIR)?.into_iter().filter(|name| chunk_of(name) == Some(id));
+        names.try_for_each(|name| self.disk.remove(&format!("{}/{name}", Self::DIR)))
+    }
+
     /// Takes the copy of `id`, of so many that there are to be, out of the chunks.
     pub(super) fn take(&self, id: ChunkId, copies: ReplicationFactor) {
         let from = path::file(id, copies);
@@ -44,4 +55,8 @@ impl Quarantine {
             tracing::warn!(chunk = %id, %error, "a corrupt copy could not be moved away");
         }
     }
+}
+
+fn chunk_of(name: &str) -> Option<ChunkId> {
+    name.split_once('.')?.0.parse().ok()
 }

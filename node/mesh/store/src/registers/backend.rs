@@ -1,17 +1,18 @@
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use redb::{BackendError, StorageBackend};
 use shoal_ports::DiskFile;
 
-/// A [`DiskFile`] as redb wants to see it.
+use super::checksums::{Checksums, PAGE_BYTES};
+
+/// A [`DiskFile`] as redb wants to see it. Each page that is read is verified.
 pub(super) struct Backend {
     pub(super) file: Box<dyn DiskFile>,
     /// Set once a sync failed: what is durable is unknown from then on.
     pub(super) sync_failed: Arc<AtomicBool>,
-    /// Follows the length of the file.
-    pub(super) file_bytes: Arc<AtomicU64>,
+    pub(super) checksums: Arc<Checksums>,
 }
 
 impl fmt::Debug for Backend {
@@ -26,11 +27,12 @@ impl StorageBackend for Backend {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        Ok(self.file.read_at(offset, out)?)
+        self.file.read_at(offset, out)?;
+        Ok(self.checksums.verify(offset, out)?)
     }
 
     fn set_len(&self, len: u64) -> Result<(), BackendError> {
-        Ok(self.file.set_len(len).inspect(|()| self.file_bytes.store(len, Ordering::Relaxed))?)
+        Ok(self.file.set_len(len).inspect(|()| self.checksums.resize(len))?)
     }
 
     fn sync_data(&self) -> Result<(), BackendError> {
@@ -38,6 +40,13 @@ impl StorageBackend for Backend {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        Ok(self.file.write_at(offset, data)?)
+        self.file.write_at(offset, data)?;
+        if data.len() < PAGE_BYTES {
+            // The header is only a part of the first page.
+            self.checksums.record(0, &self.file.read_to_vec(0, PAGE_BYTES)?);
+        } else {
+            self.checksums.record(offset, data);
+        }
+        Ok(())
     }
 }

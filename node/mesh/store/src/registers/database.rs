@@ -1,3 +1,5 @@
+mod rewrite;
+
 use std::io::ErrorKind;
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -10,23 +12,25 @@ use shoal_ports::{Disk, WritePriority};
 use shoal_types::{Error, Result};
 
 use super::backend::Backend;
+use super::checksums::{Checksums, PAGE_BYTES};
 use super::group_commit::Rows;
-use super::overlay::Overlay;
 use crate::health::{Health, is_full};
 
 pub(super) const FILE: &str = "registers.redb";
 
-/// The database while it is being made: a half-made one never has the name of a whole one.
+/// The database while it is being made or rewritten: a half-made one never has the name of a whole one.
 const NEW_FILE: &str = "registers.new";
 
-/// An empty file that exists after a verification has failed. The next start then verifies before it serves.
-const SUSPECT_FILE: &str = "registers.suspect";
-
-/// From this length on, the file is verified after the start, so that a start takes no longer with more names.
+/// From this length on, the checksums of the pages are saved, so that a start takes no longer with more names.
 const LARGE_BYTES: u64 = 64 << 20;
 
-/// The page cache of a verification, which reads each page once.
-const VERIFICATION_CACHE_BYTES: usize = 1 << 20;
+/// How much of the file a scrub reads at once.
+const SCRUBBED_BYTES: usize = 256 * PAGE_BYTES;
+
+/// What to do about damaged registers.
+pub(super) const REMEDY: &str = "check the disk; then move the data directory away, and join as a new peer with what \
+    'shoal invite' prints at another member: shoal up --invite, or MeshBuilder::invite in Rust. The others hold what \
+    it held. A mesh of one needs a backup: shoal restore";
 
 /// The version of keys and values that this build writes. It reads those
 /// before, too, and makes this of them: 1 had no logs and no promises apart, 2
@@ -96,108 +100,89 @@ pub(super) struct Database {
     health: Arc<Health>,
     cache_bytes: u64,
     /// `None` between an error and the next call.
-    open: RwLock<Option<redb::Database>>,
+    open: RwLock<Option<OpenDatabase>>,
     sync_failed: Arc<AtomicBool>,
     /// By how much rows have shrunk since the last compaction. It is unknown at the start.
     freed_bytes: AtomicU64,
-    file_bytes: Arc<AtomicU64>,
-    /// Whether [`Database::verify`] still has to check the pages.
-    is_unverified: AtomicBool,
-    /// Why the verification has failed.
+    /// Whether the file may hold values of registers that were replaced or removed.
+    has_dead_values: AtomicBool,
+    /// The damage that a read has found.
     damage: OnceLock<Error>,
 }
 
-/// When the checksums of all pages are verified.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Verification {
-    AtOpen,
-    Later,
+struct OpenDatabase {
+    redb: redb::Database,
+    checksums: Arc<Checksums>,
 }
 
 impl Database {
     pub(super) fn open(disk: Arc<dyn Disk>, health: Arc<Health>, cache_bytes: u64) -> Result<Self> {
-        let (open, freed_bytes) = (RwLock::new(None), AtomicU64::new(COMPACTED_BYTES_MIN));
-        let (sync_failed, file_bytes, is_unverified, damage) = Default::default();
-        let database =
-            Self { disk, health, cache_bytes, open, sync_failed, freed_bytes, file_bytes, is_unverified, damage };
+        let (freed_bytes, has_dead_values) = (AtomicU64::new(COMPACTED_BYTES_MIN), AtomicBool::new(true));
+        let (open, sync_failed, damage) = Default::default();
+        let database = Self { disk, health, cache_bytes, open, sync_failed, freed_bytes, has_dead_values, damage };
         let complain = |error| database.health.error("cannot open the registers", &error);
         let names = database.disk.list("").map_err(complain)?;
+        if names.iter().any(|name| name == NEW_FILE) {
+            database.disk.remove(NEW_FILE).map_err(complain)?;
+        }
         if !names.iter().any(|name| name == FILE) {
-            if names.iter().any(|name| name == NEW_FILE) {
-                database.disk.remove(NEW_FILE).map_err(complain)?;
-            }
-            database.make().map_err(|error| database.refusal(error))?;
+            database.make(cache_bytes).map_err(|error| database.refusal(error))?;
             database.disk.rename(NEW_FILE, FILE).map_err(complain)?;
             database.disk.sync_dir("").map_err(complain)?;
         }
-        let file_bytes = database.disk.open(FILE, false).and_then(|file| file.len()).map_err(complain)?;
-        if file_bytes == 0 {
-            return Err(damaged(FILE, "the file is empty"));
-        }
-        database.file_bytes.store(file_bytes, Ordering::Relaxed);
-        let is_suspect = names.iter().any(|name| name == SUSPECT_FILE);
-        let verification = if database.is_large() && !is_suspect { Verification::Later } else { Verification::AtOpen };
-        let redb = database.load(FILE, false, verification).map_err(|error| database.refusal(error))?;
-        database.is_unverified.store(verification == Verification::Later, Ordering::Relaxed);
-        if is_suspect {
-            database.disk.remove(SUSPECT_FILE).map_err(complain)?;
-        }
-        match format_of(&redb) {
+        let file = database.disk.open(FILE, false).map_err(complain)?;
+        let is_large = file.len().map_err(complain)? >= LARGE_BYTES;
+        let saved = is_large.then(|| Checksums::load(&*database.disk, &*file)).flatten();
+        let unverified = saved.and_then(|saved| database.load(Some(Arc::new(saved))).ok());
+        let open = unverified.map_or_else(|| database.load(None), Ok).map_err(|error| database.refusal(error))?;
+        match format_of(&open.redb) {
             Ok(Some(FORMAT)) => {}
-            Ok(Some(FORMAT_FIRST..FORMAT)) => fill(&redb).map_err(|error| database.refusal(error))?,
+            Ok(Some(FORMAT_FIRST..FORMAT)) => fill(&open.redb).map_err(|error| database.refusal(error))?,
             Ok(Some(other)) => return Err(foreign(&format!("format {other}"))),
             Ok(None) => return Err(foreign("an unknown format")),
             Err(error) => return Err(database.refusal(error)),
         }
-        *database.open.write().unwrap_or_else(PoisonError::into_inner) = Some(redb);
+        *database.open.write().unwrap_or_else(PoisonError::into_inner) = Some(open);
         Ok(database)
     }
 
-    pub(super) fn is_unverified(&self) -> bool {
-        self.is_unverified.load(Ordering::Relaxed)
-    }
-
-    /// Verifies the checksums of all pages, unless that was done. Reads continue, and no commit may run meanwhile.
-    /// If a page is damaged, the database refuses all further calls.
-    pub(super) fn verify(&self) -> Result<()> {
-        if !self.is_unverified() {
-            return Ok(());
-        }
-        // The lock keeps the database from being opened again, which would change the file.
+    /// Compares a part of the file with its checksums. Returns the offset of the next part, or `None` at the end.
+    ///
+    /// # Errors
+    /// Also if a commit changes that part meanwhile.
+    pub(super) fn scrub(&self, offset: u64) -> std::io::Result<Option<u64>> {
         let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
-        let verified = guarded(|| {
-            let overlay = Overlay::new(self.disk.open(FILE, false)?)?;
-            let mut builder = redb::Builder::new();
-            builder.set_cache_size(VERIFICATION_CACHE_BYTES).set_check_integrity_on_open(true);
-            Ok(builder.create_with_backend(overlay).map(drop)?)
-        });
-        drop(open);
-        match verified {
-            Ok(()) => {}
-            // The next checkpoint tries again.
-            Err(redb::Error::Io(io)) if !is_damage(&io) => {
-                return Err(self.health.error("cannot verify the registers", &io));
-            }
-            Err(error) => self.note_damage(&error),
+        // A database that is closed is verified when it is opened again.
+        let Some(OpenDatabase { checksums, .. }) = open.as_ref() else { return Ok(None) };
+        let length = checksums.file_bytes().saturating_sub(offset).min(SCRUBBED_BYTES as u64);
+        if length == 0 {
+            return Ok(None);
         }
-        self.is_unverified.store(false, Ordering::Relaxed);
-        self.trustworthy()
-    }
-
-    fn note_damage(&self, error: &redb::Error) {
-        self.damage.get_or_init(|| self.health.fail(&format!("the registers in {FILE} are damaged"), error));
-        if let Err(error) = self.disk.open(SUSPECT_FILE, true).and_then(|_| self.disk.sync_dir("")) {
-            tracing::warn!(%error, "could not mark the registers as suspect");
+        // By its name, since an open file outlives its deletion.
+        let pages = self.disk.open(FILE, false)?.read_to_vec(offset, length as usize)?;
+        match checksums.matches(offset, &pages) {
+            true => Ok(Some(offset + length)),
+            false => Err(std::io::Error::new(ErrorKind::InvalidData, "a page does not match its checksum")),
         }
     }
 
-    fn is_large(&self) -> bool {
-        self.file_bytes.load(Ordering::Relaxed) >= LARGE_BYTES
+    pub(super) fn has_dead_values(&self) -> bool {
+        self.has_dead_values.load(Ordering::Relaxed)
+    }
+
+    /// Saves the checksums of a large database for the next start. No commit may run meanwhile.
+    fn save_checksums(&self, checksums: &Checksums) {
+        if is_large(checksums)
+            && self.trustworthy().is_ok()
+            && let Err(error) = checksums.save(&*self.disk)
+        {
+            tracing::info!(%error, "the checksums of the registers were not saved, so the next start reads them all");
+        }
     }
 
     pub(super) fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>> {
-        self.with(|redb| {
-            let table = redb.begin_read()?.open_table(table.definition())?;
+        self.with(|open| {
+            let table = open.redb.begin_read()?.open_table(table.definition())?;
             Ok(table.get(key)?.map(|value| Bytes::copy_from_slice(value.value())))
         })
     }
@@ -210,8 +195,8 @@ impl Database {
         prefix: &[u8],
         limit: usize,
     ) -> Result<Vec<(Vec<u8>, Bytes)>> {
-        self.with(|redb| {
-            let table = redb.begin_read()?.open_table(table.definition())?;
+        self.with(|open| {
+            let table = open.redb.begin_read()?.open_table(table.definition())?;
             let mut rows = Vec::new();
             for row in table.range((from, Bound::Unbounded))?.take(limit) {
                 let (key, value) = row?;
@@ -226,43 +211,32 @@ impl Database {
 
     /// The generation of the last log of which every row is here.
     pub(super) fn checkpointed(&self) -> Result<u64> {
-        self.with(|redb| {
-            let table = redb.begin_read()?.open_table(CHECKPOINTED)?;
+        self.with(|open| {
+            let table = open.redb.begin_read()?.open_table(CHECKPOINTED)?;
             Ok(table.get(())?.map_or(0, |generation| generation.value()))
         })
     }
 
     /// Takes over the rows of the log of that generation, in one commit.
     pub(super) fn checkpoint(&self, rows: &Rows, generation: u64) -> Result<()> {
-        let bytes: usize = rows.iter().map(|((_, key), value)| key.len() + value.as_ref().map_or(0, Bytes::len)).sum();
-        self.health.room_for_registers(bytes as u64, WritePriority::Removal, 0)?;
+        self.health.room_for_registers(rewrite::bytes_of(rows) as u64, WritePriority::Removal, 0)?;
         self.checkpoint_below_the_reserve(rows, generation)
     }
 
     /// The same, where it is for the disk to say whether there is room: a peer
     /// must start on a full one, so that objects can be removed.
     pub(super) fn checkpoint_below_the_reserve(&self, rows: &Rows, generation: u64) -> Result<()> {
-        self.with(|redb| {
-            let mut commit = begin(redb)?;
+        self.with(|open| {
+            let mut commit = begin(&open.redb)?;
             // The saved state of the allocator spares the next start a walk through all pages.
-            commit.set_quick_repair(self.is_large());
-            for table in Table::ALL {
-                let mut rows = rows.iter().filter(|((of, _), _)| *of == table).peekable();
-                if rows.peek().is_some() {
-                    let mut open = commit.open_table(table.definition())?;
-                    for ((_, key), value) in rows {
-                        let before = match value {
-                            Some(value) => open.insert(key.as_slice(), value.as_ref())?,
-                            None => open.remove(key.as_slice())?,
-                        };
-                        let before = before.map_or(0, |before| before.value().len());
-                        let freed = before.saturating_sub(value.as_ref().map_or(0, Bytes::len));
-                        self.freed_bytes.fetch_add(freed as u64, Ordering::Relaxed);
-                    }
-                }
-            }
+            commit.set_quick_repair(is_large(&open.checksums));
+            write_rows(&commit, rows, |table, before_bytes, after_bytes| {
+                self.freed_bytes.fetch_add(before_bytes.saturating_sub(after_bytes) as u64, Ordering::Relaxed);
+                self.has_dead_values.fetch_or(table == Table::Registers, Ordering::Relaxed);
+            })?;
             commit.open_table(CHECKPOINTED)?.insert((), generation)?;
             commit.commit()?;
+            self.save_checksums(&open.checksums);
             Ok(())
         })
     }
@@ -274,17 +248,18 @@ impl Database {
         }
         self.trustworthy()?;
         let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
-        let Some(redb) = open.as_mut() else { return Ok(()) };
+        let Some(OpenDatabase { redb, checksums }) = open.as_mut() else { return Ok(()) };
         if let Err(error) = guarded(|| Ok(redb.compact(CompactionMode::Balanced)?)) {
             *open = None;
             return Err(self.failure(&error));
         }
+        self.save_checksums(checksums);
         self.freed_bytes.store(0, Ordering::Relaxed);
         Ok(())
     }
 
     /// Runs `work` on the open database, and decides what its error means.
-    fn with<T>(&self, work: impl FnOnce(&redb::Database) -> Result<T, redb::Error>) -> Result<T> {
+    fn with<T>(&self, work: impl FnOnce(&OpenDatabase) -> Result<T, redb::Error>) -> Result<T> {
         self.trustworthy()?;
         let mut open = self.open.read().unwrap_or_else(PoisonError::into_inner);
         if open.is_none() {
@@ -292,15 +267,15 @@ impl Database {
             let mut closed = self.open.write().unwrap_or_else(PoisonError::into_inner);
             // Others may have been faster.
             if closed.is_none() {
-                *closed = Some(self.load(FILE, false, Verification::AtOpen).map_err(|error| self.failure(&error))?);
+                *closed = Some(self.load(None).map_err(|error| self.failure(&error))?);
             }
             drop(closed);
             open = self.open.read().unwrap_or_else(PoisonError::into_inner);
         }
-        let Some(redb) = open.as_ref() else {
+        let Some(database) = open.as_ref() else {
             return Err(self.health.failure("the registers are being opened again".into()));
         };
-        let result = guarded(|| work(redb));
+        let result = guarded(|| work(database));
         drop(open);
         result.map_err(|error| {
             let failure = self.failure(&error);
@@ -317,7 +292,7 @@ impl Database {
         self.health.fail("the registers could not be synced", error)
     }
 
-    /// An error once a sync or the verification has failed.
+    /// An error once a sync has failed, or a read has found damage.
     pub(super) fn trustworthy(&self) -> Result<()> {
         if let Some(damage) = self.damage.get() {
             return Err(damage.clone());
@@ -334,8 +309,17 @@ impl Database {
                 self.health.fail("the registers could not be synced", error)
             }
             redb::Error::Io(io) if is_full(io) => self.health.full(),
+            redb::Error::Io(io) if is_damage(io) => self.note_damage(io),
+            redb::Error::Corrupted(why) => self.note_damage(why),
             error => self.health.failure(format!("the registers cannot be used: {error}")),
         }
+    }
+
+    /// Refuses all further calls: an acceptor that cannot read one of its votes must not answer as if it had none.
+    fn note_damage(&self, why: &dyn std::fmt::Display) -> Error {
+        let damage = self.damage.get_or_init(|| self.health.fail(&format!("the registers in {FILE} are damaged"), why));
+        Checksums::remove_saved(&*self.disk);
+        damage.clone()
     }
 
     /// Why the database cannot be opened.
@@ -348,22 +332,75 @@ impl Database {
     }
 
     /// Makes an empty database under the name of a new one.
-    fn make(&self) -> Result<(), redb::Error> {
-        fill(&self.load(NEW_FILE, true, Verification::AtOpen)?)
+    fn make(&self, cache_bytes: u64) -> Result<OpenDatabase, redb::Error> {
+        let (file, checksums) = (self.disk.open(NEW_FILE, true)?, Arc::new(Checksums::unknown(0)));
+        // A failed sync concerns only this file, on which nothing relies yet.
+        let open = open_redb(Backend { file, sync_failed: Arc::default(), checksums }, cache_bytes, false)?;
+        fill(&open.redb)?;
+        Ok(open)
     }
 
-    fn load(&self, path: &str, create: bool, verification: Verification) -> Result<redb::Database, redb::Error> {
-        let file = self.disk.open(path, create)?;
-        let backend = Backend { file, sync_failed: self.sync_failed.clone(), file_bytes: self.file_bytes.clone() };
-        guarded(|| {
-            let redb = redb::Builder::new()
-                .set_cache_size(usize::try_from(self.cache_bytes).unwrap_or(usize::MAX))
-                // Bits that rotted are found here, and not by a panic later.
-                .set_check_integrity_on_open(verification == Verification::AtOpen)
-                .create_with_backend(backend)?;
-            Ok(redb)
-        })
+    /// Opens the file. Without `checksums`, redb reads and verifies all pages in use, which yields them.
+    fn load(&self, checksums: Option<Arc<Checksums>>) -> Result<OpenDatabase, redb::Error> {
+        let file = self.disk.open(FILE, false)?;
+        let file_bytes = file.len()?;
+        if file_bytes == 0 {
+            return Err(redb::Error::Corrupted("the file is empty".into()));
+        }
+        let verifies = checksums.is_none();
+        let checksums = checksums.unwrap_or_else(|| Arc::new(Checksums::unknown(file_bytes)));
+        open_redb(Backend { file, sync_failed: self.sync_failed.clone(), checksums }, self.cache_bytes, verifies)
     }
+}
+
+impl Drop for Database {
+    /// Closing is a commit, which outdates the saved checksums.
+    fn drop(&mut self) {
+        if let Some(OpenDatabase { redb, checksums }) = self.open.get_mut().ok().and_then(Option::take)
+            && guarded(|| Ok(redb.close()?)).is_ok()
+        {
+            self.save_checksums(&checksums);
+        }
+    }
+}
+
+fn open_redb(backend: Backend, cache_bytes: u64, verifies: bool) -> Result<OpenDatabase, redb::Error> {
+    let checksums = backend.checksums.clone();
+    guarded(|| {
+        let redb = redb::Builder::new()
+            .set_cache_size(usize::try_from(cache_bytes).unwrap_or(usize::MAX))
+            .set_check_integrity_on_open(verifies)
+            .create_with_backend(backend)?;
+        Ok(OpenDatabase { redb, checksums })
+    })
+}
+
+fn is_large(checksums: &Checksums) -> bool {
+    checksums.file_bytes() >= LARGE_BYTES
+}
+
+/// Writes rows. For each value that it replaces or removes, `replaced` gets the table and both lengths.
+fn write_rows(
+    commit: &redb::WriteTransaction,
+    rows: &Rows,
+    mut replaced: impl FnMut(Table, usize, usize),
+) -> Result<(), redb::Error> {
+    for table in Table::ALL {
+        let mut rows = rows.iter().filter(|((of, _), _)| *of == table).peekable();
+        if rows.peek().is_some() {
+            let mut open = commit.open_table(table.definition())?;
+            for ((_, key), value) in rows {
+                let before = match value {
+                    Some(value) => open.insert(key.as_slice(), value.as_ref())?,
+                    None => open.remove(key.as_slice())?,
+                };
+                if let Some(before) = before {
+                    replaced(table, before.value().len(), value.as_ref().map_or(0, Bytes::len));
+                }
+            }
+        }
+    }
+    Ok(())
 }
 
 /// A commit that is on the disk when it ends. In two phases: its pages are
@@ -411,12 +448,7 @@ fn is_damage(error: &std::io::Error) -> bool {
 }
 
 pub(super) fn damaged(file: &str, why: &str) -> Error {
-    Error::invalid(
-        format!("the registers in {file} are damaged and were left as they are: {why}"),
-        "check the disk; then move the data directory away, and join as a new peer with what 'shoal invite' prints at \
-         another member: shoal up --invite, or MeshBuilder::invite in Rust. The others hold what it held. \
-         A mesh of one needs a backup: shoal restore",
-    )
+    Error::invalid(format!("the registers in {file} are damaged and were left as they are: {why}"), REMEDY)
 }
 
 fn foreign(what: &str) -> Error {

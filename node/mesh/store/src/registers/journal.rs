@@ -5,6 +5,8 @@
 //! written. Rows that are only in a log are held in memory as well, at most twice the length of
 //! a log.
 
+mod maintenance;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Bound;
@@ -15,19 +17,21 @@ use bytes::Bytes;
 use shoal_ports::{Disk, DiskFile, WritePriority};
 use shoal_types::Result;
 
-use super::database::{self, Database, Table, damaged};
+use super::database::{Database, Table};
 use super::group_commit::Rows;
-use super::log::{self, Log, RecoveredLog};
+use super::log::{self, Log};
+use super::log_end::LogEnds;
+use super::replay::{LOG_FILES, replay};
 use crate::health::Health;
-
-const FILES: [&str; 2] = ["registers.0.log", "registers.1.log"];
 
 /// A writer runs the checkpoint itself when its log is this many times too long.
 const BEHIND_MAX: u64 = 4;
 
 /// The logs, and the database behind them.
 pub(super) struct Journal {
+    disk: Arc<dyn Disk>,
     database: Database,
+    ends: LogEnds,
     health: Arc<Health>,
     salt: [u8; 32],
     /// A log is checkpointed when it is longer than this.
@@ -46,6 +50,8 @@ struct LogWriter {
     has_patches: bool,
     /// The file of the log that is not written.
     spare: Box<dyn DiskFile>,
+    /// The file names of the log and of the spare.
+    names: [&'static str; 2],
 }
 
 /// Rows that are not in the database yet.
@@ -67,46 +73,23 @@ impl Journal {
         log_bytes: u64,
     ) -> Result<Self> {
         let complain = |error: io::Error| health.error("cannot open the registers' logs", &error);
-        let names = disk.list("").map_err(complain)?;
-        let mut generation = database.checkpointed()?;
-        let is_missing = |name: &&&str| generation > 0 && !names.iter().any(|there| there == **name);
-        if let Some(name) = FILES.iter().find(is_missing) {
-            return Err(damaged(name, "the file is missing, and with it the latest promises"));
-        }
+        let ends = LogEnds::open(&**disk).map_err(complain)?;
         let open = |name| disk.open(name, true).map_err(complain);
-        let (first, spare) = (open(FILES[0])?, open(FILES[1])?);
-        let mut found: Vec<RecoveredLog> = Vec::new();
-        for (name, file) in FILES.iter().zip([&first, &spare]) {
-            found.extend(log::read(&**file, generation).map_err(|error| match error.kind() {
-                io::ErrorKind::InvalidData => damaged(name, &error.to_string()),
-                _ => complain(error),
-            })?);
-        }
-        // An empty log does not count.
-        found.retain(|log| !log.rows.is_empty());
-        found.sort_by_key(|log| log.generation);
-        for log in found {
-            // A log begins after the one before was checkpointed, unless that is here as well.
-            if log.generation != generation + 1 {
-                let why =
-                    format!("it ends with log {generation}, and the next one that is there is {}", log.generation);
-                return Err(damaged(database::FILE, &why));
-            }
-            generation = log.generation;
-            database.checkpoint_below_the_reserve(&log.rows, generation)?;
-        }
-        if !FILES.iter().all(|name| names.iter().any(|there| there == name)) {
-            disk.sync_dir("").map_err(complain)?;
-        }
-        generation += 1;
+        let generation = replay(&**disk, &health, &database, &ends.read())? + 1;
+        let (first, spare) = (open(LOG_FILES[0])?, open(LOG_FILES[1])?);
+        disk.sync_dir("").map_err(complain)?;
         log::prepare(&*first, generation, &salt).and_then(|()| first.sync()).map_err(complain)?;
         let log = Log::begin(first, generation, &salt);
+        ends.write(log.end());
+        ends.sync();
         Ok(Self {
+            disk: disk.clone(),
             database,
+            ends,
             health,
             salt,
             log_bytes,
-            writer: Mutex::new(LogWriter { log, has_patches: false, spare }),
+            writer: Mutex::new(LogWriter { log, has_patches: false, spare, names: LOG_FILES }),
             fresh: RwLock::default(),
             checkpointer: Mutex::new(()),
             is_due: AtomicBool::new(false),
@@ -136,6 +119,7 @@ impl Journal {
         let before = writer.log.bytes();
         writer.log.append(&record).map_err(|error| self.health.error("cannot write the registers' log", &error))?;
         writer.log.sync().map_err(|error| self.database.sync_failed(&error))?;
+        self.ends.write(writer.log.end());
         self.logged_bytes.fetch_add(writer.log.bytes() - before, Ordering::Relaxed);
         // From now on they may be read.
         self.fresh.write().unwrap_or_else(PoisonError::into_inner).rows.extend(rows);
@@ -147,48 +131,34 @@ impl Journal {
 
     /// Whether a checkpoint is due.
     pub(super) fn is_due(&self) -> bool {
-        self.is_due.load(Ordering::Relaxed) || self.database.is_unverified()
+        self.is_due.load(Ordering::Relaxed)
     }
 
     /// Moves the rows of a log that is long enough to the database. Writes continue meanwhile.
     ///
-    /// A log with patches counts at any length, so a peer that stops leaves none.
-    ///
-    /// The first checkpoint of a large database also verifies it.
+    /// A log with patches counts at any length.
     pub(super) fn checkpoint(&self) -> Result<()> {
         let _one = lock(&self.checkpointer);
         let has_patches = lock(&self.writer).has_patches;
-        self.checkpoint_if_at_least(if has_patches { 0 } else { self.log_bytes })
-    }
-
-    /// Empties the logs and shortens the database, if rows have gone since that was last done.
-    pub(super) fn compact(&self) -> Result<()> {
-        let _one = lock(&self.checkpointer);
-        // Twice, since the logs take turns. One without records may still be a long file.
-        for _ in FILES {
-            self.checkpoint_if_at_least(0)?;
-            let writer = lock(&self.writer);
-            log::shorten(&*writer.spare).map_err(|error| self.health.error("cannot shorten a log", &error))?;
-        }
-        self.database.compact()
+        self.checkpoint_if_at_least(if has_patches { 0 } else { self.log_bytes }).map(drop)
     }
 
     pub(super) fn logged_bytes(&self) -> u64 {
         self.logged_bytes.load(Ordering::Relaxed)
     }
 
-    /// The caller holds `checkpointer`. On `Ok` the database has all rows of the spare log.
-    fn checkpoint_if_at_least(&self, log_bytes: u64) -> Result<()> {
-        self.database.verify()?;
+    /// Returns the rows that it has moved. The caller holds `checkpointer`. On `Ok` the database has all rows of the
+    /// spare log.
+    fn checkpoint_if_at_least(&self, log_bytes: u64) -> Result<Arc<Rows>> {
         self.rotate(log_bytes)?;
         let checkpointing = self.fresh.read().unwrap_or_else(PoisonError::into_inner).checkpointing.clone();
-        if let Some((generation, rows)) = checkpointing {
-            self.database.checkpoint(&rows, generation)?;
-            self.fresh.write().unwrap_or_else(PoisonError::into_inner).checkpointing = None;
-            let writer = lock(&self.writer);
-            self.logged_bytes.store(writer.log.bytes(), Ordering::Relaxed);
-        }
-        Ok(())
+        let Some((generation, rows)) = checkpointing else { return Ok(Arc::default()) };
+        self.ends.sync();
+        self.database.checkpoint(&rows, generation)?;
+        self.fresh.write().unwrap_or_else(PoisonError::into_inner).checkpointing = None;
+        let writer = lock(&self.writer);
+        self.logged_bytes.store(writer.log.bytes(), Ordering::Relaxed);
+        Ok(rows)
     }
 
     /// Starts the other log, so that the present one can be checkpointed.
@@ -207,6 +177,8 @@ impl Journal {
         spare.sync().map_err(|error| self.database.sync_failed(&error))?;
         let writer = &mut *writer;
         writer.log.rotate_to(&mut writer.spare, &self.salt);
+        writer.names.reverse();
+        self.ends.write(writer.log.end());
         writer.has_patches = false;
         let rows = std::mem::take(&mut fresh.rows);
         fresh.checkpointing = Some((generation, Arc::new(rows)));

@@ -19,6 +19,7 @@ use shoal_ports::DiskFile;
 
 use super::database::Table;
 use super::group_commit::Rows;
+use super::log_end::LogEnd;
 use super::patch;
 
 const MAGIC: &[u8; 8] = b"SHOALLOG";
@@ -62,6 +63,7 @@ pub(super) struct Log {
 /// A log that was found.
 pub(super) struct RecoveredLog {
     pub(super) generation: u64,
+    pub(super) records: u32,
     /// Of all its records, the later over the earlier.
     pub(super) rows: Rows,
 }
@@ -76,6 +78,10 @@ impl Log {
     /// Bytes of records.
     pub(super) fn bytes(&self) -> u64 {
         self.end - RECORDS
+    }
+
+    pub(super) fn end(&self) -> LogEnd {
+        LogEnd { generation: self.generation, records: self.sequence }
     }
 
     /// Writes a record; [`Log::sync`] makes it durable. After an error the next one takes its place.
@@ -135,9 +141,8 @@ pub(super) fn record(rows: &Rows, earlier: &Rows) -> shoal_types::Result<(bytes:
     Ok((super::row::encode(&record)?, record.iter().any(|row| row.0 == PATCHED)))
 }
 
-/// The log in a file, if there is one later than generation `checkpointed`. An end that was torn off was never
-/// acknowledged; a broken record with whole ones behind it is damage, and an
-/// error of the kind `InvalidData`.
+/// The log in a file, if there is one later than generation `checkpointed`. It ends before a record that is
+/// torn. A broken record with whole ones behind it is damage, and an error of the kind `InvalidData`.
 pub(super) fn read(file: &dyn DiskFile, checkpointed: u64) -> io::Result<Option<RecoveredLog>> {
     let len = file.len()?;
     let Some((generation, key)) = HEADERS.iter().find_map(|at| read_header(file, *at, len).transpose()).transpose()?
@@ -170,7 +175,7 @@ pub(super) fn read(file: &dyn DiskFile, checkpointed: u64) -> io::Result<Option<
     if is_followed(file, &key, at, len, sequence)? {
         return Err(invalid(format!("the record at byte {at} of a log is broken, and others follow it")));
     }
-    Ok(Some(RecoveredLog { generation, rows }))
+    Ok(Some(RecoveredLog { generation, records: sequence, rows }))
 }
 
 fn invalid(why: impl std::fmt::Display) -> io::Error {

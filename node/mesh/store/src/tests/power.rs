@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use shoal_ports::Store;
-use shoal_types::RegisterKey;
+use shoal_types::{Error, RegisterKey};
 
 use super::power_cut::{LeftOut, PowerCut};
 use super::{chunk, config, entry};
@@ -41,6 +41,9 @@ fn run(seed: u64, left_out: LeftOut) -> Result<(), String> {
     let mut doubtful = None;
     for cut in 0..6u64 {
         let opened = LocalStore::open(Arc::new(disk.clone()), config());
+        if let Err(error @ Error::Invalid { .. }) = &opened {
+            return Err(format!("seed {seed}, after {cut} cuts: {error}"));
+        }
         if let Ok(store) = &opened {
             verify(store, &chunks, &registers).map_err(|lost| format!("seed {seed}, after {cut} cuts: {lost}"))?;
             for step in 1.. {
@@ -66,6 +69,11 @@ fn run(seed: u64, left_out: LeftOut) -> Result<(), String> {
                 // An error of checkpointing is that of a disk without power.
                 if random.below(4) == 0 {
                     let _ = store.register_checkpoint();
+                }
+                match random.below(24) {
+                    0 => _ = store.register_erase(),
+                    1 => _ = store.register_seal(),
+                    _ => {}
                 }
                 let kept = store.chunk_put(chunk(n).0, &chunk(n).1);
                 match kept {

@@ -67,7 +67,7 @@ fn the_saved_length_of_a_truncated_copy_does_not_outlive_its_repair() {
 }
 
 #[test]
-fn a_large_database_is_verified_after_the_start_and_damage_stops_the_next_start() {
+fn a_large_database_is_verified_as_it_is_read_and_damage_stops_the_next_start() {
     const VALUE_BYTES: usize = 1_000_000;
     let large = |n: u8| RegisterEntry { value: Some(vec![n; VALUE_BYTES].into()), ..entry(&format!("b/{n}"), 1) };
     let (dir, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -77,7 +77,7 @@ fn a_large_database_is_verified_after_the_start_and_damage_stops_the_next_start(
         store.register_checkpoint().unwrap();
     }
     // A copy of the open files is what a crash leaves.
-    for name in ["registers.redb", "registers.0.log", "registers.1.log"] {
+    for name in ["registers.redb", "registers.0.log", "registers.1.log", "registers.end", "registers.sums"] {
         std::fs::copy(dir.path().join(name), crashed.path().join(name)).unwrap();
     }
     drop(store);
@@ -86,12 +86,19 @@ fn a_large_database_is_verified_after_the_start_and_damage_stops_the_next_start(
         let switches = disk.switches.clone();
         let read_values = || switches.read_bytes.load(Ordering::Relaxed) as usize / VALUE_BYTES;
         let store = LocalStore::open(Arc::new(disk), config()).unwrap();
-        assert!(read_values() < 10 && store.register_needs_checkpoint(), "{} MB were read", read_values());
-        store.register_checkpoint().unwrap();
-        assert!(read_values() >= 70 && !store.register_needs_checkpoint());
+        assert!(read_values() < 10, "{} MB were read", read_values());
+        assert_eq!(store.register_scrub(), Ok(false));
+        assert!(read_values() >= 70);
         store.register_put(&[entry("b/later", 1).into()]).unwrap();
         assert_eq!(store.register_get(&large(33).key).unwrap(), Some(large(33)));
     }
+
+    // Without valid checksums, a start verifies the whole file.
+    let sums = crashed.path().join("registers.sums");
+    let mut content = std::fs::read(&sums).unwrap();
+    content[400] ^= 1;
+    std::fs::write(&sums, content).unwrap();
+    assert_eq!(start(crashed.path()).0.register_scrub(), Ok(false));
 
     let file = dir.path().join("registers.redb");
     let mut content = std::fs::read(&file).unwrap();
@@ -99,8 +106,9 @@ fn a_large_database_is_verified_after_the_start_and_damage_stops_the_next_start(
     page[0] ^= 1;
     std::fs::write(&file, content).unwrap();
     let (store, _) = start(dir.path());
-    assert!(matches!(store.register_checkpoint(), Err(Error::DiskFailed { .. })));
+    assert_eq!(store.register_get(&large(70).key).unwrap(), Some(large(70)));
     assert!(matches!(store.register_get(&large(33).key), Err(Error::DiskFailed { .. })));
+    assert!(matches!(store.register_scrub(), Err(Error::DiskFailed { .. })));
     assert!(matches!(store.register_put(&[entry("b/later", 2).into()]), Err(Error::DiskFailed { .. })));
     drop(store);
     let reopened = LocalStore::open(Arc::new(LocalDisk::open(dir.path()).unwrap()), config());

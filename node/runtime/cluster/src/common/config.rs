@@ -96,6 +96,18 @@ pub struct Timing {
     pub chunk: Duration,
 }
 
+impl Timing {
+    /// How long a listing or an operation on a name waits for members that are alive but slow.
+    pub fn busy(&self) -> Duration {
+        self.name * 3
+    }
+
+    /// For how long after its start a peer without a layout lets requests wait for one.
+    pub fn first_layout(&self) -> Duration {
+        self.discover + self.call * 2
+    }
+}
+
 impl Default for Timing {
     fn default() -> Self {
         Self {

@@ -192,8 +192,13 @@ impl Node {
 
     /// Calls a peer. A call to this one is answered without the network.
     pub async fn call(&self, to: PeerId, request: Request) -> Result<Response> {
+        self.call_within(to, request, self.config.timing.call).await
+    }
+
+    /// Like [`Node::call`], with another time limit.
+    pub async fn call_within(&self, to: PeerId, request: Request, limit: Duration) -> Result<Response> {
         if to != self.me {
-            return self.call_frame(to, wire::encode(&request)?).await;
+            return self.call_frame_within(to, wire::encode(&request)?, limit).await;
         }
         let handler = self.handler.get().and_then(Weak::upgrade).ok_or_else(|| self.not_ready("it is stopping"))?;
         handler.handle(self.me, request).await
@@ -201,9 +206,14 @@ impl Node {
 
     /// Calls another peer with an encoded request, which may go to many.
     pub async fn call_frame(&self, to: PeerId, frame: Bytes) -> Result<Response> {
+        self.call_frame_within(to, frame, self.config.timing.call).await
+    }
+
+    /// Like [`Node::call_frame`], with another time limit.
+    pub async fn call_frame_within(&self, to: PeerId, frame: Bytes, limit: Duration) -> Result<Response> {
         self.require_not_given_up(to)?;
         let began = self.ports.clock.now();
-        let answer = self.ports.transport.call(to, frame, self.config.timing.call).await?;
+        let answer = self.ports.transport.call(to, frame, limit).await?;
         self.note_call(to, began);
         wire::decode::<Result<Response>>(&answer)?
     }

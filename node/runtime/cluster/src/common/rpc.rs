@@ -1,6 +1,7 @@
 //! Frames of calls and flows between peers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
@@ -29,8 +30,9 @@ impl Node {
         span: RegisterSpan,
         after: Option<RegisterPlace>,
         limit: u32,
+        within: Duration,
     ) -> Result<Response> {
-        self.call_frame(to, Call::ScanWithoutContents { layout, span, after, limit }.encode()?).await
+        self.call_frame_within(to, Call::ScanWithoutContents { layout, span, after, limit }.encode()?, within).await
     }
 
     /// Reads a flow to its end, for a bounded time. Dropped before that, it would

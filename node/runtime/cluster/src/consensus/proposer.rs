@@ -4,13 +4,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::StreamExt;
 use futures::channel::mpsc;
-use futures::{FutureExt, StreamExt};
+use futures::future::{Either, select};
 use shoal_register::{Action, Decision, Failure, IsBuiltOn, Outcome, Proposal};
 use shoal_types::{Ballot, Error, ErrorCode, LayoutId, PeerId, RegisterKey, Request, Response, Result};
 
 use crate::common::fault_injection::InjectedBug;
 use crate::common::lock;
+use crate::common::patience::Patience;
 use crate::common::timestamp::Timestamp;
 use crate::consensus::Consensus;
 use crate::consensus::contention::{self, Slot};
@@ -90,7 +92,6 @@ impl Consensus {
         if !matches!(key, RegisterKey::Layout(..)) && self.check_clock().await && begin != ProposalStart::Reading {
             return Err(self.not_ready("it has just corrected its clock to the members' time"));
         }
-        let what = format!("'{key}'");
         let Acceptors { groups, layout } = acceptors;
         let above = self.highest_ballot.above(layout);
         let proposal = Proposal::new(self.me, self.groups_to_ask(groups), self.random(), change);
@@ -101,13 +102,8 @@ impl Consensus {
             ProposalStart::Preparing | ProposalStart::WithSlot => {}
         }
         proposal.end_below(ceiling(layout));
-        let limit = self.operation_limit();
-        let (began, until) = (Timestamp::now(self), self.ports.clock.now() + limit);
-        // The monotonic clock may have stopped while the machine slept.
-        let is_over = || self.ports.clock.now() > until || began.age(self) > self.config.timing.grace / 2;
         let mut refusal = None;
-        let work = self.drive(&key, layout, moved, begin, &mut proposal, &mut refusal, &is_over);
-        let result = self.timeout(&what, limit, work).await;
+        let result = self.drive(&key, layout, moved, begin, &mut proposal, &mut refusal).await;
         let result = match (&result, proposal.lacks_quorum()) {
             (Err(Error::Timeout { .. }), Some(failure)) => Err(failed(&key, failure)),
             _ => result,
@@ -122,14 +118,13 @@ impl Consensus {
         }
     }
 
-    /// The time limit of an operation. It is shorter than the time for which a
+    /// The time limit of an operation, unless its acceptors are only slow. It is shorter than the time for which a
     /// tombstone is kept, so that an unknown outcome can be resolved until the
     /// operation is over.
     pub(super) fn operation_limit(&self) -> Duration {
         self.config.timing.name.min(self.config.timing.grace / 2)
     }
 
-    #[expect(clippy::too_many_arguments, reason = "it is one function with the one before")]
     async fn drive(
         self: &Arc<Self>,
         key: &RegisterKey,
@@ -138,8 +133,13 @@ impl Consensus {
         begin: ProposalStart,
         proposal: &mut Proposal<impl FnMut(Option<&Bytes>) -> Decision + Send>,
         refusal: &mut Option<Error>,
-        is_over: &(dyn Fn() -> bool + Send + Sync),
     ) -> Result<Outcome> {
+        let (clock, limit, began) = (&self.ports.clock, self.operation_limit(), Timestamp::now(self));
+        let (mut until, mut alarm) = (clock.now() + limit, clock.sleep(limit));
+        // A layout is not waited for: its manager tries again by itself.
+        let are_alive = || moved.is_some_and(|now| now().is_ok_and(|it| self.has_live_majorities(&it.groups)));
+        let (mut patience, mut late_acceptor, mut doubted_since) = (Patience::new(self), None, None);
+        let mut is_round_late = false;
         let (answers, mut incoming) = mpsc::unbounded();
         let (mut stale, mut is_stale) = (None, false);
         // Proposals for a layout do not queue.
@@ -167,13 +167,19 @@ impl Consensus {
                 match action {
                     Action::Send { step, to, op } => {
                         let (consensus, answers, key) = (self.clone(), answers.clone(), key.clone());
+                        let call_limit = patience.call_limit;
                         consensus.clone().spawn("register op", async move {
                             let request = Request::Register { layout, key, op };
-                            let answer = consensus.call(to, request).await;
+                            let answer = consensus.call_within(to, request, call_limit).await;
                             let _ = answers.unbounded_send(Event::Answer(step, to, answer));
                         });
                     }
-                    Action::Retry { after_ms } => {
+                    Action::Retry { mut after_ms } => {
+                        if std::mem::take(&mut is_round_late) && !proposal.was_refused() && are_alive() {
+                            patience.extend(self);
+                            proposal.forgive_losses();
+                            after_ms = after_ms.max(self.config.timing.tick.as_millis() as u64);
+                        }
                         let (consensus, answers, key) = (self.clone(), answers.clone(), key.clone());
                         if slot.as_ref().is_some_and(|slot| consensus.ports.clock.now() >= slot.until) {
                             proposal.end_slot();
@@ -203,6 +209,7 @@ impl Consensus {
                     },
                 }
             }
+            doubted_since = proposal.in_doubt().then(|| doubted_since.unwrap_or_else(|| clock.now()));
             if let (true, Some(moved)) = (std::mem::take(&mut is_stale), moved) {
                 self.ports.clock.sleep(self.config.timing.tick).await;
                 let next = moved()?;
@@ -214,13 +221,29 @@ impl Consensus {
                 actions = proposal.reconfigure(self.groups_to_ask(next.groups), floor(layout));
                 continue;
             }
-            let nothing = Event::Retry { slot: None, got_none: false };
-            let event = incoming.next().map(|event| event.unwrap_or(nothing)).await;
-            if is_over() {
-                // This process or machine was suspended, and the time limit passed
-                // unnoticed.
-                return Err(Error::Timeout { what: format!("'{key}'"), ms: 0 });
+            let event = match select(incoming.next(), &mut alarm).await {
+                Either::Left((event, _)) => event,
+                Either::Right(_) => None,
+            };
+            let now = clock.now();
+            // The monotonic clock may have stopped while the machine slept.
+            let has_slept = began.age(self) > self.config.timing.grace / 2;
+            if event.is_none() || now > until || has_slept {
+                let is_slow = !has_slept && !proposal.was_refused() && are_alive();
+                // A value is never sent for longer than the usual limit after it was decided.
+                let is_stale = doubted_since.is_some_and(|since| now >= since + limit);
+                if !is_slow || is_stale || patience.is_over(self) {
+                    return Err(match is_slow && !proposal.in_doubt() {
+                        true => self.too_busy(late_acceptor.unwrap_or(self.me)),
+                        false => Error::Timeout { what: format!("'{key}'"), ms: limit.as_millis() as u64 },
+                    });
+                }
+                (until, alarm) = (now + self.config.timing.tick, clock.sleep(self.config.timing.tick));
             }
+            let Some(event) = event else {
+                actions = Vec::new();
+                continue;
+            };
             actions = match event {
                 Event::Answer(step, from, Ok(Response::Register(reply))) => proposal.on_reply(step, from, reply),
                 Event::Answer(step, from, Ok(_)) => proposal.on_failure(step, from),
@@ -228,6 +251,7 @@ impl Consensus {
                     match error {
                         Error::StaleLayout { .. } => stale = Some(error),
                         Error::DiskFull { .. } | Error::DiskFailed { .. } => *refusal = Some(error),
+                        _ if self.is_only_busy(from, &error) => (late_acceptor, is_round_late) = (Some(from), true),
                         _ => {}
                     }
                     proposal.on_failure(step, from)

@@ -31,7 +31,11 @@ pub(super) struct BallotChange {
 
 /// A tree for each partner, over the registers that both accept.
 #[derive(Default)]
-pub struct RegisterSums(Mutex<Option<Sums>>);
+pub struct RegisterSums {
+    state: Mutex<Option<Sums>>,
+    /// Held during the scan that builds the trees.
+    building: tokio::sync::Mutex<()>,
+}
 
 struct Sums {
     me: PeerId,
@@ -52,8 +56,9 @@ struct FirstScan {
 impl Consensus {
     /// Scans the registers here to build the trees, unless they are complete for this layout. Returns whether it did.
     pub async fn build_register_sums(&self, layout: &Arc<ClusterMap>) -> Result<bool> {
+        let _one = self.sums.building.lock().await;
         let is_complete = |sums: &Sums| sums.is_ready(layout.id()) && sums.trees.has_all_partners();
-        if lock(&self.sums.0).as_ref().is_some_and(is_complete) {
+        if lock(&self.sums.state).as_ref().is_some_and(is_complete) {
             return Ok(false);
         }
         self.sums.begin(self.me, layout);
@@ -74,7 +79,7 @@ impl Consensus {
 impl RegisterSums {
     /// Looks at the tree that is shared with a partner, if it is complete for this layout.
     pub fn with_tree<T>(&self, layout: LayoutId, partner: PeerId, look: impl FnOnce(&MerkleTree) -> T) -> Option<T> {
-        lock(&self.0).as_ref().filter(|sums| sums.is_ready(layout))?.trees.with(partner).map(look)
+        lock(&self.state).as_ref().filter(|sums| sums.is_ready(layout))?.trees.with(partner).map(look)
     }
 
     /// Answers a partner with the sums of all branches, or of the leaves of one.
@@ -84,24 +89,24 @@ impl RegisterSums {
 
     /// Removes and returns the registers that have changed recently.
     pub fn take_recent(&self) -> BTreeSet<RegisterKey> {
-        lock(&self.0).as_mut().map(|sums| std::mem::take(&mut sums.recent)).unwrap_or_default()
+        lock(&self.state).as_mut().map(|sums| std::mem::take(&mut sums.recent)).unwrap_or_default()
     }
 
     /// Gives back recent registers that may still differ.
     pub fn keep_recent(&self, keys: Vec<RegisterKey>) {
-        if let Some(sums) = &mut *lock(&self.0) {
+        if let Some(sums) = &mut *lock(&self.state) {
             keys.into_iter().for_each(|key| sums.remember(key));
         }
     }
 
     /// Drops the trees, because they may not match the store.
     pub fn discard(&self) {
-        *lock(&self.0) = None;
+        *lock(&self.state) = None;
     }
 
     /// Counts changes that are about to be written.
     pub(super) fn record(&self, changes: Vec<BallotChange>) {
-        let mut guard = lock(&self.0);
+        let mut guard = lock(&self.state);
         if let Some(sums) = &mut *guard {
             changes.into_iter().for_each(|change| sums.record(change));
         }
@@ -111,12 +116,12 @@ impl RegisterSums {
     fn begin(&self, me: PeerId, layout: &Arc<ClusterMap>) {
         let scan = Some(FirstScan { counted_until: register_scan::FIRST, ahead: BTreeSet::new() });
         let trees = MerkleTrees::new(layout.id());
-        *lock(&self.0) = Some(Sums { me, layout: layout.clone(), trees, scan, recent: BTreeSet::new() });
+        *lock(&self.state) = Some(Sums { me, layout: layout.clone(), trees, scan, recent: BTreeSet::new() });
     }
 
     /// Counts the next page of the first scan. Returns `false` if the trees have been discarded.
     fn count_page(&self, page: &[RegisterEntry], next: Option<ScanPosition>) -> bool {
-        let Some(sums) = &mut *lock(&self.0) else { return false };
+        let Some(sums) = &mut *lock(&self.state) else { return false };
         let Some(FirstScan { ahead, .. }) = sums.scan.take() else { return false };
         for entry in page.iter().filter(|entry| !ahead.contains(&identity_of(&entry.key))) {
             sums.replace(&entry.key, Ballot::ZERO, entry.accepted);

@@ -279,8 +279,13 @@ impl MembersState {
             true => self.book.remove(peer),
             false => self.book.enter(peer, &identity.addresses),
         }
-        let before = self.met.get(&peer).filter(|met| is_later(&met.info, &info)).map(|met| met.info.clone());
-        let info = before.unwrap_or(info);
+        let is_same_process = self.met.get(&peer).is_some_and(|met| met.info.incarnation == info.incarnation);
+        if !is_same_process {
+            self.swim.set_slow(peer, false);
+        }
+        // A later process that has no link any more, such as a refused clone, says nothing about this one.
+        let before = self.met.get(&peer).filter(|met| (is_same_process || met.linked) && is_later(&met.info, &info));
+        let info = before.map_or(info, |met| met.info.clone());
         let before = self.met.insert(peer, LinkedPeer { info: info.clone(), linked: true });
         self.links += usize::from(before.is_none_or(|met| !met.linked));
         self.touched.insert(peer);
@@ -465,6 +470,9 @@ impl MembersState {
                     // A member may return at the same addresses. A guest that returns dials by itself.
                     if self.met.get(&identity.peer).is_none_or(|met| !met.info.is_guest()) {
                         self.membership.ports.transport.learn(identity.peer, &identity.addresses);
+                    } else {
+                        // If the same process returns, its machine is overloaded or sleeps, and may stall again.
+                        self.swim.set_slow(identity.peer, true);
                     }
                 }
             }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use futures::future::Either;
+use shoal_budget::{Account, Charge, Client, Purpose};
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::disks::DiskCall;
 use shoal_cluster::common::fault_injection::InjectedBug;
@@ -10,6 +12,7 @@ use shoal_ports::FlowWriter;
 use shoal_types::{ChunkId, Error, ReplicationFactor, Result, wire};
 
 use crate::chunks::Chunks;
+use crate::chunks::pieces::PIECE_BYTES;
 
 impl Chunks {
     /// Whether each chunk is here for others to count on. Where the number of
@@ -49,12 +52,30 @@ impl Chunks {
     }
 
     /// Sends a chunk, or a range of it, from the disk here.
-    pub async fn serve(&self, chunk: ChunkId, range: Option<(u32, u32)>, writer: Box<dyn FlowWriter>) -> Result<()> {
+    pub async fn serve(
+        &self,
+        chunk: ChunkId,
+        range: Option<(u32, u32)>,
+        mut writer: Box<dyn FlowWriter>,
+    ) -> Result<()> {
         let _request = ClientRequest::begin(&self.node);
         let store = self.ports.store.clone();
-        match self.on_disk(DiskCall::ChunkRead, move || store.chunk_get(chunk, range)).await {
-            Ok(Some(bytes)) => send_with_length(writer, bytes).await,
-            Ok(None) => send_error(writer, Error::ChunkLost { chunk }).await,
+        let memory = self.flow_memory();
+        let read = move || {
+            let length = store.chunk_len(chunk)?.unwrap_or(0);
+            let (start, end) = range.map_or((0, length), |(start, end)| (start.min(end).min(length), end.min(length)));
+            Ok(match charge_flow(&memory, end - start) {
+                Some(charge) => Either::Left(store.chunk_get(chunk, range)?.map(|bytes| charge.attach(bytes))),
+                None => Either::Right(start..end),
+            })
+        };
+        match self.on_disk(DiskCall::ChunkRead, read).await {
+            Ok(Either::Left(Some(bytes))) => send_with_length(writer, bytes).await,
+            Ok(Either::Left(None)) => send_error(writer, Error::ChunkLost { chunk }).await,
+            Ok(Either::Right(range)) => {
+                writer.send(wire::encode(&Ok::<u32, Error>(range.end - range.start))?).await?;
+                self.send_pieces(chunk, range, writer).await
+            }
             Err(error) => send_error(writer, error).await,
         }
     }
@@ -67,11 +88,24 @@ impl Chunks {
         let prove = move || store.chunk_slice(chunk, range)?.ok_or(Error::ChunkLost { chunk });
         match self.on_disk(DiskCall::ChunkRead, prove).await {
             Ok((proof, slice)) => {
+                let range = proof.start..proof.end;
+                let slice =
+                    charge_flow(&self.flow_memory(), range.end - range.start).map(move |charge| charge.attach(slice));
                 writer.send(wire::encode(&Ok::<_, Error>(proof))?).await?;
+                let Some(slice) = slice else { return self.send_pieces(chunk, range, writer).await };
                 send_frames(&mut writer, slice).await?;
                 writer.finish().await
             }
             Err(error) => send_error(writer, error).await,
         }
     }
+
+    fn flow_memory(&self) -> Account {
+        self.client_budget.account(Client::OtherPeers, Purpose::ReadAhead)
+    }
+}
+
+/// Charges bytes that stay in memory for as long as another peer takes to read them. One piece is free.
+fn charge_flow(memory: &Account, bytes: u32) -> Option<Charge> {
+    memory.try_charge(bytes.saturating_sub(PIECE_BYTES) as usize)
 }

@@ -214,12 +214,26 @@ impl Gc {
             all.bytes += going.iter().filter_map(|chunk| lengths.get(chunk)).sum::<u64>();
             self.chunks.delete(going).await?;
         }
+        self.delete_set_aside(&layout).await?;
         let store = self.ports.store.clone();
         let compact = move || if is_full(&store.disk()) { store.register_compact() } else { Ok(()) };
         if let Err(error) = self.blocking(compact).await {
             tracing::warn!(%error, "could not compact the registers");
         }
         Ok((all, searched))
+    }
+
+    /// Deletes the damaged copies of chunks that no member lists. Other ones may be all that is left of an object.
+    async fn delete_set_aside(&self, layout: &ClusterMap) -> Result<()> {
+        let store = self.ports.store.clone();
+        for batch in self.blocking(move || store.chunk_list_set_aside()).await?.chunks(rpc::HAS_MAX) {
+            let (mut chunks, mut listed) = (BTreeSet::from_iter(batch.iter().copied()), BTreeSet::new());
+            self.add_references(layout, &chunks, &mut listed).await?;
+            chunks.retain(|chunk| !listed.contains(&short(*chunk)));
+            let store = self.ports.store.clone();
+            self.blocking(move || chunks.into_iter().try_for_each(|chunk| store.chunk_delete_set_aside(chunk))).await?;
+        }
+        Ok(())
     }
 
     /// The chunks here that are neither `held` nor listed by a register of any member.
@@ -313,8 +327,8 @@ impl Gc {
         self.require_all_members()
     }
 
-    /// Like [`Gc::require_everyone`], for a peer that need not be a member.
-    fn require_all_members(&self) -> Result<Arc<ClusterMap>> {
+    /// The layout, if all of its members are reachable. This peer need not be one.
+    pub fn require_all_members(&self) -> Result<Arc<ClusterMap>> {
         let layout = self.require_layout()?;
         match self.unavailable_members(&layout).peers.first().copied() {
             Some(peer) => Err(Error::Unreachable {

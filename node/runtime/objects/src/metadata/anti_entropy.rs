@@ -20,7 +20,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::consensus::register_scan::{self, RegisterCursor};
 use shoal_cluster::layout::stability;
@@ -74,6 +74,23 @@ impl Metadata {
                 "not all registers could be compared",
             );
         }
+    }
+
+    /// Repairs all registers that differ from those of a partner with a greater id. All members must have built their
+    /// trees. Once each has done this, no acceptor lacks a write from before.
+    pub async fn repair_all_registers(self: &Arc<Self>, layout: &Arc<ClusterMap>) -> Result<()> {
+        for partner in layout.members.iter().map(|member| member.id).filter(|peer| *peer > self.me) {
+            let mut is_complete = false;
+            while !is_complete {
+                let leaves = self.differences_from(layout, partner).await?.into_keys().collect();
+                let keys = self.differing_registers(layout, partner, leaves).await?;
+                let is_last_page = keys.len() < self.config.bounds.differing_registers;
+                let repairs = stream::iter(keys).map(|key| async move { self.read_repair(layout, &key).await });
+                let repaired: Vec<bool> = repairs.buffer_unordered(AT_ONCE).try_collect().await?;
+                is_complete = is_last_page || !repaired.contains(&true);
+            }
+        }
+        Ok(())
     }
 
     /// Compares with all partners; returns how many registers were repaired. `earlier` has the differences that

@@ -13,6 +13,7 @@ use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedMemberBug;
+use shoal_cluster::common::patience::Patience;
 use shoal_placement::Owners;
 use shoal_types::{
     Ballot, BucketName, Error, LayoutId, ObjectEntry, PeerId, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan,
@@ -61,6 +62,7 @@ struct PageRequest<'a> {
     layout: LayoutId,
     detail: ScanDetail,
     span: &'a RegisterSpan,
+    call_limit: Duration,
 }
 
 impl Metadata {
@@ -71,7 +73,8 @@ impl Metadata {
     /// quorum read of each register whose newest value has no majority.
     ///
     /// # Errors
-    /// [`Error::NoQuorum`] if too few members answer for the list to be complete.
+    /// [`Error::NoQuorum`] if too few members answer for the list to be complete, and [`Error::Busy`] if enough
+    /// of them are alive but stay too slow.
     pub(crate) async fn scan(
         &self,
         span: &RegisterSpan,
@@ -90,15 +93,21 @@ impl Metadata {
         limit: u32,
     ) -> ServiceFuture<'a, Result<RegisterPage>> {
         Box::pin(async move {
+            self.await_first_layout().await;
             let until = self.ports.clock.now() + self.config.timing.name;
-            let mut retries_until = None;
+            let (mut retries_until, mut patience) = (None, Patience::new(self));
             loop {
                 let layout = self.require_layout()?;
-                match self.scan_under(&layout, detail, span, after, limit).await {
+                let scan = PageRequest { layout: layout.id(), detail, span, call_limit: patience.call_limit };
+                match self.scan_under(&layout, scan, after, limit).await {
+                    Err(Error::Busy { .. }) if patience.extend(self) => {
+                        self.ports.clock.sleep(self.config.timing.tick).await;
+                    }
                     Err(Error::StaleLayout { .. }) if self.ports.clock.now() < until => {
                         self.ports.clock.sleep(self.config.timing.tick).await;
                     }
-                    Err(Error::NoQuorum { .. }) if self.retries_as_guest(&mut retries_until).await => {}
+                    Err(Error::NoQuorum { .. } | Error::Busy { .. })
+                        if self.retries_as_guest(&mut retries_until).await => {}
                     page => return page,
                 }
             }
@@ -110,13 +119,11 @@ impl Metadata {
     async fn scan_under(
         &self,
         layout: &ClusterMap,
-        detail: ScanDetail,
-        span: &RegisterSpan,
+        scan: PageRequest<'_>,
         after: Option<&RegisterPlace>,
         limit: u32,
     ) -> Result<RegisterPage> {
-        let limit = limit.clamp(1, ENTRIES_MAX);
-        let scan = PageRequest { layout: layout.id(), detail, span };
+        let (limit, span) = (limit.clamp(1, ENTRIES_MAX), scan.span);
         let shares = first_shares(layout, limit);
         let calls = Vec::from_iter(shares.iter().map(|(peer, share)| {
             let (peer, share) = (*peer, *share);
@@ -125,7 +132,7 @@ impl Metadata {
         let mut coverage = Coverage::new(layout);
         let mut silent = calls.len();
         let mut asked = stream::iter(calls).buffer_unordered(usize::MAX);
-        let mut pages = MemberPages::new();
+        let (mut pages, mut busy) = (MemberPages::new(), Vec::new());
         let (began, mut behind, mut grace) = (self.ports.clock.now(), None, None);
         loop {
             if grace.is_none() && silent > 0 && coverage.is_complete() {
@@ -152,6 +159,7 @@ impl Metadata {
                     return Err(error);
                 }
                 Err(error @ Error::StaleLayout { .. }) => behind = Some(error),
+                Err(error) if self.is_only_busy(peer, &error) => busy.push(peer),
                 Err(error) => tracing::info!(%error, peer = %peer.short(), "a member did not answer a listing"),
             }
         }
@@ -159,8 +167,11 @@ impl Metadata {
         if self.has_member_bug(InjectedMemberBug::ListsWithTwoSilent) && pages.len() + 2 < layout.members.len() {
             return Err(self.not_ready("more than two members are silent"));
         }
-        let whole = coverage.require(&span.prefix);
-        whole.map_err(|error| behind.unwrap_or(error))?;
+        if let Err(no_quorum) = coverage.require(&span.prefix) {
+            busy.iter().for_each(|peer| coverage.add(*peer));
+            let too_busy = busy.first().filter(|_| coverage.is_complete()).map(|peer| self.too_busy(*peer));
+            return Err(behind.or(too_busy).unwrap_or(no_quorum));
+        }
         self.complete_page(scan, &mut pages, shares, limit).await;
         let (newest, end) = merge_pages(span, pages);
         let (mut entries, mut unsettled) = (Vec::with_capacity(newest.len()), Vec::new());
@@ -212,7 +223,7 @@ impl Metadata {
     async fn request_page(
         &self,
         peer: PeerId,
-        PageRequest { layout, detail, span }: PageRequest<'_>,
+        PageRequest { layout, detail, span, call_limit }: PageRequest<'_>,
         after: Option<RegisterPlace>,
         limit: u32,
     ) -> Result<Response> {
@@ -221,12 +232,12 @@ impl Metadata {
         let page = pin!(async {
             let request = match detail {
                 ScanDetail::WithoutContents if peer != self.me => {
-                    return self.scan_without_contents(peer, layout, span, after, limit).await;
+                    return self.scan_without_contents(peer, layout, span, after, limit, call_limit).await;
                 }
                 ScanDetail::Abridged => Request::ListNames { layout, span, after, limit },
                 ScanDetail::Whole | ScanDetail::WithoutContents => Request::RegisterScan { layout, span, after, limit },
             };
-            self.call(peer, request).await
+            self.call_within(peer, request, call_limit).await
         });
         self.await_page(peer, page).await
     }

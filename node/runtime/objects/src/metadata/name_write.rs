@@ -45,8 +45,8 @@ impl Metadata {
                     }
                 }
             };
-            // The running operation and this one.
-            self.timeout(&format!("'{name}'"), self.config.timing.name * 2, changed).await
+            // The running operation and this one, of which one may wait for slow members.
+            self.timeout(&format!("'{name}'"), self.config.timing.busy() + self.config.timing.name, changed).await
         })
     }
 

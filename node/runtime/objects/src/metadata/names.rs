@@ -36,6 +36,7 @@ impl Metadata {
         begin: ProposalStart,
         mut change: impl FnMut(Option<&Bytes>) -> Decision + Send,
     ) -> Result<Outcome> {
+        self.await_first_layout().await;
         let mut refusal = None;
         let bounded = |found: Option<&Bytes>| {
             let decision = change(found);

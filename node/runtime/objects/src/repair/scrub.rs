@@ -57,6 +57,8 @@ impl Repair {
             within = Duration::MAX;
             match background::record_round(self.scrub_next(after, &mut pass).await) {
                 Ok(None) => {
+                    // A failure is logged and counted.
+                    let _ = self.scrub_registers(&mut pass).await;
                     self.note_scrub(pass).await;
                     (after, pass) = (None, LastScrub::default());
                 }
@@ -116,6 +118,15 @@ impl Repair {
         let chunks = self.blocking(move || store.usage()).await?.chunks;
         let chunks = u32::try_from(chunks).unwrap_or(u32::MAX).saturating_add(1);
         Ok((self.config.timing.scrub / chunks).max(PAUSE_MIN))
+    }
+
+    /// Verifies the files of the registers. Damage in them counts as one bad copy, and is an error if it remains.
+    async fn scrub_registers(&self, pass: &mut LastScrub) -> Result<()> {
+        let store = self.ports.store.clone();
+        let repaired = self.blocking(move || Ok(store.register_scrub())).await?;
+        pass.bad += u64::from(repaired != Ok(false));
+        pass.mended += u64::from(repaired == Ok(true));
+        repaired.map(drop).inspect_err(|error| tracing::warn!(%error, "the scrub of the registers has failed"))
     }
 
     /// Checks the next copy and adds it to the result; `None` at the end.

@@ -60,6 +60,11 @@ impl Services {
             removal_secs: repair_delay_secs.max(self.config.timing.repair_delay.as_secs()),
             kept: gone.filter(|peer| is_smallest && has_weight(peer)).collect(),
             names: if self.layouts.names_have_quorum() { NameQuorums::All } else { NameQuorums::NotAll },
+            refusing: members
+                .iter()
+                .map(|it| it.id)
+                .filter(|id| self.ports.transport.refusal_by(*id).is_some())
+                .collect(),
         }
     }
 
@@ -159,6 +164,8 @@ struct Outlook {
     /// These never do so by themselves: the mesh would bear fewer failures.
     kept: BTreeSet<PeerId>,
     names: NameQuorums,
+    /// These run, and turn this peer away.
+    refusing: BTreeSet<PeerId>,
 }
 
 /// Which names are certain to have a majority of their acceptors alive.
@@ -170,7 +177,7 @@ enum NameQuorums {
 }
 
 /// Says what the live members cannot decide. The layout needs a majority of all, and a name one of its acceptors.
-fn of_quorums(alive: usize, all: usize, names: NameQuorums) -> Option<String> {
+fn of_quorums(alive: usize, all: usize, names: NameQuorums, remedy: &str) -> Option<String> {
     let consequence = match (alive * 2 > all || all == 0, names) {
         (true, NameQuorums::All) => return None,
         (true, NameQuorums::NotAll) => {
@@ -183,7 +190,19 @@ fn of_quorums(alive: usize, all: usize, names: NameQuorums) -> Option<String> {
             "too few to decide: names without a quorum are neither read nor changed, and no member is added or removed"
         }
     };
-    Some(format!("{alive} of {all} members are alive, {consequence}; if the others are lost for good: shoal recover"))
+    Some(format!("{alive} of {all} members are alive, {consequence}; {remedy}"))
+}
+
+/// Says how to get a quorum back. Giving members up loses data, so it is offered only if all that are missing have been
+/// dead for long, and none of them is known to run.
+fn quorum_remedy(members: &[MemberStatus], refusing: &BTreeSet<PeerId>) -> &'static str {
+    let is_gone = |member: &MemberStatus| matches!(member.health, Health::Dead | Health::Leaving);
+    let seems_lost = |it: &MemberStatus| is_gone(it) && it.since_ms >= LOST_AFTER_MS && !refusing.contains(&it.id);
+    let mut missing = members.iter().filter(|it| it.in_layout && it.health != Health::Alive).peekable();
+    match missing.peek().is_some() && missing.all(seems_lost) {
+        true => "start the others again; if they are lost for good: shoal recover",
+        false => "start the others again, or see why they are not reached: docs/operate/troubleshooting.md#no-quorum",
+    }
 }
 
 /// Members of the layout that are missing, and the consequences. Others take the place
@@ -196,7 +215,7 @@ fn of_members(members: &[MemberStatus], unreached: &ImpairedMembers<'_>, outlook
     // A member votes until it has handed its data over.
     let voting = alive + belonging.iter().filter(|it| it.health == Health::Leaving && it.info.leaves).count();
     let decides = voting * 2 > all;
-    let mut notices = Vec::from_iter(of_quorums(voting, all, outlook.names));
+    let mut notices = Vec::from_iter(of_quorums(voting, all, outlook.names, quorum_remedy(members, &outlook.refusing)));
     let copies = match (keeping >= outlook.replicas, outlook.repair_delay_secs) {
         (true, 0) => "others make copies in its place".into(),
         (true, secs) => format!("others make copies in its place once it has been away for {}", format_delay(secs)),
@@ -275,9 +294,7 @@ fn waits(why: &Error, members: &[MemberStatus]) -> Option<String> {
             let name = name(peer);
             Some(format!("; the disk of {name} failed: replace it, or remove the peer (shoal leave {name})"))
         }
-        Error::NoQuorum { .. } => Some(
-            "; the old members stay until more members are reachable; if those are lost for good: shoal recover".into(),
-        ),
+        Error::NoQuorum { .. } => Some("; the old members stay until more members are reachable".into()),
         _ => None,
     }
 }
@@ -314,6 +331,21 @@ mod tests {
         assert_eq!(few.len(), 3);
         assert!(told(&[Alive, Alive, Alive], 3)[0].contains("no link"), "others see it");
         assert_eq!(told(&[Alive, Alive], 2), Vec::<String>::new(), "there are no others");
+    }
+
+    #[test]
+    fn a_recovery_is_offered_only_if_all_missing_members_have_long_been_dead() {
+        let mut members = [member(1, Health::Alive), member(2, Health::Dead), member(3, Health::Dead)];
+        let is_offered = |members: &[MemberStatus], refusing: &[PeerId]| {
+            quorum_remedy(members, &refusing.iter().copied().collect()).contains("shoal recover")
+        };
+        members[1].since_ms = LOST_AFTER_MS;
+        assert!(!is_offered(&members, &[]));
+        members[2].since_ms = LOST_AFTER_MS;
+        assert!(is_offered(&members, &[]));
+        assert!(!is_offered(&members, &[members[2].id]));
+        members[2].health = Health::Suspected;
+        assert!(!is_offered(&members, &[]));
     }
 
     #[test]

@@ -34,6 +34,7 @@ pub(super) struct Delivery {
     /// The part of a streamed answer that the submitter is reading.
     run: Option<AnswerRun>,
     has_streamed: bool,
+    has_left_queue: bool,
     pub(super) fingerprint: Fingerprint,
     losses: u32,
 }
@@ -48,6 +49,7 @@ impl Delivery {
             outputs: None,
             run: None,
             has_streamed: false,
+            has_left_queue: false,
             fingerprint: Fingerprint::default(),
             losses: 0,
         }
@@ -177,6 +179,14 @@ impl CoordinatorState {
         let (AnswerRun { first, outputs, is_last }, encoding) = (run.clone(), self.record.answer_encoding);
         self.delivery.tell(submitter, CoordinatorNote::Part(AnswerPart { outputs, encoding, first, is_last }));
         self.delivery.run = Some(run);
+    }
+
+    /// Gives up the job's place among those that run once it waits only for its reader, which may take any time.
+    pub(super) fn leave_queue_if_only_read(&mut self) {
+        let is_only_read = self.delivery.has_begun() && !self.delivery.is_stored && self.running.is_empty();
+        if is_only_read && !std::mem::replace(&mut self.delivery.has_left_queue, true) {
+            self.jobs.leave_queue(self.record.job);
+        }
     }
 
     fn deliver(&mut self) {

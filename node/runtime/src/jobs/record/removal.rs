@@ -46,7 +46,7 @@ impl Jobs {
     }
 
     /// Returns false if the record has changed. That of a write becomes an expired tombstone, which a sweep moves.
-    async fn remove_version(&self, record: JobRecord, etag: Etag) -> Result<bool> {
+    pub(super) async fn remove_version(&self, record: JobRecord, etag: Etag) -> Result<bool> {
         let (name, condition) = (name_of(record.job)?, PutCondition::IfMatch(etag));
         let is_done = record.ending().is_some_and(|ending| ending.failure.is_none());
         let is_attached_write = record.is_durable && !record.options.is_detached;
@@ -62,7 +62,7 @@ impl Jobs {
         }
     }
 
-    async fn forget_at(&self, coordinator: PeerId, job: JobId) -> Result<()> {
+    pub(super) async fn forget_at(&self, coordinator: PeerId, job: JobId) -> Result<()> {
         if coordinator == self.me || !self.is_live(coordinator) {
             return Ok(());
         }

@@ -80,21 +80,29 @@ pub(crate) fn not_kept(job: JobId) -> Error {
 }
 
 fn split_into_frames(pieces: ByteStream) -> FrameStream {
-    let frames = stream::try_unfold((pieces, BytesMut::new()), |(mut pieces, mut buffer)| async move {
-        loop {
-            let length = buffer.first_chunk().map(|length| u32::from_be_bytes(*length) as usize);
-            if let Some(length) = length.filter(|length| buffer.len() >= 4 + length) {
-                buffer.advance(4);
-                return Ok(Some((buffer.split_to(length).freeze(), (pieces, buffer))));
-            }
-            match pieces.try_next().await? {
-                Some(piece) => buffer.extend_from_slice(&piece),
-                None if buffer.is_empty() => return Ok(None),
-                None => return Err(Error::bug("a stored answer is not a sequence of frames")),
-            }
+    let frames = stream::try_unfold((pieces, Bytes::new()), |(mut pieces, mut piece)| async move {
+        if piece.is_empty() {
+            let Some(next) = pieces.try_next().await? else { return Ok(None) };
+            piece = next;
         }
+        let length = take(&mut pieces, &mut piece, size_of::<u32>()).await?.get_u32();
+        let frame = take(&mut pieces, &mut piece, length as usize).await?;
+        Ok(Some((frame, (pieces, piece))))
     });
     frames.boxed()
+}
+
+/// Copies `length` bytes out of `piece` and those that follow it. A piece is charged to its reader until it is dropped.
+async fn take(pieces: &mut ByteStream, piece: &mut Bytes, length: usize) -> Result<Bytes> {
+    let mut taken = BytesMut::new();
+    while taken.len() < length {
+        if piece.is_empty() {
+            *piece =
+                pieces.try_next().await?.ok_or_else(|| Error::bug("a stored answer is not a sequence of frames"))?;
+        }
+        taken.extend_from_slice(&piece.split_to(piece.len().min(length - taken.len())));
+    }
+    Ok(taken.freeze())
 }
 
 #[cfg(test)]

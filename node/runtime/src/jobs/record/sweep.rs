@@ -180,7 +180,7 @@ impl Jobs {
 }
 
 /// The key of the record that a record or an answer belongs to.
-fn key_in(entry: &ObjectEntry) -> Option<&str> {
+pub(super) fn key_in(entry: &ObjectEntry) -> Option<&str> {
     entry.name.key().split('/').nth(1)
 }
 

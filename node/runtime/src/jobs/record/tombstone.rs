@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
-use shoal_types::{Error, JobId, JobOptions, ObjectEntry, ObjectName, Result};
+use shoal_types::{Error, JobId, JobOptions, ObjectEntry, ObjectName, ProgramReport, Result};
 
 use crate::jobs::Jobs;
 use crate::jobs::record::stored_answer::StoredAnswer;
@@ -16,7 +16,7 @@ use crate::jobs::record::title::without_url_secrets;
 use crate::jobs::record::{JobEnding, JobProgress, JobRecord, key_of, listed_expiry, name_of, title_of};
 
 /// The folder of the tombstones.
-const TOMBSTONES: &str = SystemRecord::JobTombstone.prefix();
+pub(super) const TOMBSTONES: &str = SystemRecord::JobTombstone.prefix();
 
 /// How long after its submission the request of a write is remembered.
 const REMEMBERED_MS: u64 = 366 * 24 * 3_600_000;
@@ -39,6 +39,15 @@ impl JobRecord {
 
     fn remembered_until_ms(&self) -> u64 {
         self.submitted_ms.saturating_add(REMEMBERED_MS)
+    }
+
+    /// Takes the answer and the report out of the record of an ended job. Both may quote rows.
+    pub(super) fn without_answer(mut self) -> Self {
+        if let JobProgress::Ended(ending) = &mut self.progress {
+            let ending = Arc::make_mut(ending);
+            (ending.answer, ending.details.has_answer, ending.report) = (None, false, ProgramReport::default());
+        }
+        self
     }
 
     /// Strips the record of an ended job to what a repeat needs, and gives it another expiry.

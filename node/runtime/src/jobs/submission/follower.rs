@@ -16,9 +16,10 @@ use futures::channel::mpsc::UnboundedReceiver;
 use futures::future::{Either, select};
 use futures::{StreamExt, TryStreamExt, stream};
 use ractor::ActorRef;
+use shoal_budget::{Charge, Client, FREE_BYTES, Purpose};
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_ports::FrameStream;
-use shoal_types::{Error, ErrorClass, ErrorCode, JobId, JobOptions, Result};
+use shoal_types::{Error, ErrorClass, ErrorCode, JobId, JobOptions, Result, wire};
 
 use self::resumption::Resumption;
 use crate::jobs::Jobs;
@@ -35,6 +36,9 @@ const SEARCH_FOR: Duration = Duration::from_secs(20);
 
 /// The pause before it looks again.
 const SEARCH_PAUSE: Duration = Duration::from_millis(100);
+
+/// What a long answer holds while its client does not read: the frame that is being sent, and the next one.
+const LONG_ANSWER_BYTES: usize = 2 * wire::FRAME_BYTES_MAX;
 
 pub(crate) struct Follower {
     jobs: Arc<Jobs>,
@@ -56,11 +60,16 @@ pub(crate) struct Follower {
     runs_programs: bool,
     has_whole_answer: bool,
     ending: Option<Arc<JobEnding>>,
+    /// The bytes of the frames so far.
+    frame_bytes: usize,
+    /// `None` if the peer itself reads the answer.
+    pub(super) charge: Option<Charge>,
 }
 
 impl Follower {
     pub(crate) fn submitter(jobs: &Arc<Jobs>, job: JobId, request: &JobRecord) -> Self {
         let mut follower = Self::onlooker(jobs, job);
+        follower.charge = Some(jobs.chunks.client_budget.account((&request.caller).into(), Purpose::Answers).empty());
         follower.write = (request.is_durable && !request.options.is_detached).then_some(request.options);
         (follower.is_submitter, follower.is_repeat) = (true, request.repeats.is_some());
         follower
@@ -88,6 +97,8 @@ impl Follower {
             runs_programs: false,
             has_whole_answer: false,
             ending: None,
+            frame_bytes: 0,
+            charge: Some(jobs.chunks.client_budget.account(Client::ThisPeer, Purpose::Answers).empty()),
         }
     }
 
@@ -106,7 +117,8 @@ impl Follower {
         let job = self.job;
         let updates = stream::unfold(Some(self), move |follower| async move {
             let mut follower = follower?;
-            let update = follower.next_update().await.map_err(|error| follower.explain(error));
+            let update = follower.next_update().await.and_then(|update| follower.charge_for(update));
+            let update = update.map_err(|error| follower.explain(error));
             if matches!(update, Ok(Update::Summary(_))) && follower.write.as_ref().is_some_and(needs_receipt) {
                 follower.jobs.record_receipt(job, follower.is_repeat);
             }
@@ -114,6 +126,19 @@ impl Follower {
             Some((update, goes_on.then_some(follower)))
         });
         Answer { job, is_repeated: false, updates: updates.boxed() }
+    }
+
+    /// Charges the answer once it proves long. Without room it fails, unless it is that of a write, which is made.
+    fn charge_for(&mut self, update: Update) -> Result<Update> {
+        if let (Update::Frame(frame), Some(charge)) = (&update, &mut self.charge) {
+            self.frame_bytes = self.frame_bytes.saturating_add(frame.len());
+            match self.write {
+                _ if self.frame_bytes <= FREE_BYTES => {}
+                Some(_) => charge.force(LONG_ANSWER_BYTES),
+                None => charge.resize(LONG_ANSWER_BYTES)?,
+            }
+        }
+        Ok(update)
     }
 
     /// Turns an error on the way to a write, which is not the write's own, into an unknown outcome.

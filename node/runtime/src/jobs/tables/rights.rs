@@ -157,6 +157,10 @@ impl TableStore for GuardedStore {
         )
     }
 
+    fn purge(&self, folder: &str, is_wanted: fn(&str) -> bool) -> BoxFuture<'static, Result<()>> {
+        when(self.begin_write(folder), || self.store.purge(folder, is_wanted))
+    }
+
     fn publish(&self, job: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {
         when(self.begin_write(folder), || self.store.publish(job, folder, name, content))
     }

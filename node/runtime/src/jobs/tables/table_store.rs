@@ -160,6 +160,27 @@ impl TableStore for MeshTableStore {
         .boxed()
     }
 
+    fn purge(&self, folder: &str, is_wanted: fn(&str) -> bool) -> BoxFuture<'static, Result<()>> {
+        let (jobs, prefix) = (self.0.clone(), prefix_of(folder));
+        async move {
+            let (mut after, mut has_more) = (None, true);
+            while has_more {
+                let (versions, more) = jobs.metadata.list_versions_and_markers(&prefix, after, PAGE).await?;
+                let names: BTreeSet<&ObjectName> = versions.iter().map(|version| &version.name).collect();
+                for name in names {
+                    if name.as_str().strip_prefix(&prefix).is_some_and(is_wanted) {
+                        jobs.metadata.purge_versions(name, None).await?;
+                    }
+                }
+                after = versions.last().map(|version| version.place.clone());
+                has_more = more && after.is_some();
+            }
+            // Results are kept by bucket, so any name in the folder stands for all.
+            jobs.kept_results.purge_results(&ObjectName::new(format!("{prefix}file").as_str())?).await
+        }
+        .boxed()
+    }
+
     fn publish(&self, _: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {
         let (jobs, name) = (self.0.clone(), in_folder(folder, name));
         async move { jobs.objects.name(&name?, &jobs.dated_now(content)).await }.boxed()

@@ -8,14 +8,14 @@ use super::Peer;
 
 impl Peer {
     /// Applies the rules of expiry, deletes the replicas that nothing refers to on all members, and returns what each
-    /// has freed. Writers and readers go on meanwhile. Takes some seconds.
+    /// has freed. It also erases replaced and removed small objects from their disks. Writers and readers go on meanwhile. Takes some seconds.
     ///
     /// # Errors
     /// One that may pass, unless all members are reachable.
     pub async fn collect_garbage(&self) -> Result<BTreeMap<PeerId, Garbage>> {
         self.check_admin("collect garbage")?;
         self.services.expire_all().await?;
-        self.services.gc.collect_everywhere(false).await
+        self.services.collect_and_erase().await
     }
 
     /// What [`Peer::collect_garbage`] would free, without what is about to expire. It scans all names.

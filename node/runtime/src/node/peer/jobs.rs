@@ -16,6 +16,7 @@ use shoal_types::{
 
 use super::Peer;
 use crate::jobs::answer::Answer;
+use crate::jobs::record::history_removal::RemovedJobs;
 use crate::jobs::record::session_record::SessionRecord;
 use crate::jobs::submission::lookup::no_such_job;
 use crate::keys::audit;
@@ -67,13 +68,13 @@ impl Peer {
             }
             self.services.jobs.check_output(job.output.as_ref())?;
         }
-        self.services.require_layout()?;
+        self.require_mesh().await?;
         self.services.jobs.submit(self.caller.clone(), work, options, self.terms.clone(), files).await
     }
 
     /// Follows the job that the caller has submitted under this id, if it has a record.
     pub async fn rejoin(&self, request: RequestId) -> Result<Option<Answer>> {
-        self.services.require_layout()?;
+        self.require_mesh().await?;
         self.services.jobs.rejoin(&self.caller, request).await
     }
 
@@ -93,13 +94,13 @@ impl Peer {
         if self.services.ports.compute.calls_programs(&source) {
             self.check_exec()?;
         }
-        self.services.require_layout()?;
+        self.require_mesh().await?;
         self.services.jobs.describe(self.caller.clone(), source, detail, self.terms.clone()).await
     }
 
     /// Makes a request of this peer's engine, with the caller's rights and without a job.
     pub async fn ask<R: ComputeRequest>(&self, request: R) -> Result<R::Answer> {
-        self.services.require_layout()?;
+        self.require_mesh().await?;
         let answer = self.services.jobs.ask(self.caller.clone(), Box::new(request), self.terms.clone()).await?;
         answer.downcast().map(|answer| *answer).map_err(|_| Error::bug("the engine's answer has another type"))
     }
@@ -107,7 +108,7 @@ impl Peer {
     /// Stores a file of a program without a name, for as long as what comes back lives.
     pub async fn store_unnamed(&self, body: BoxStream<'static, Result<Bytes>>) -> Result<UnpublishedObject> {
         self.caller.check_exec()?;
-        self.services.require_layout()?;
+        self.require_mesh().await?;
         self.services.objects.store_unnamed(&ObjectName::new("programs/file")?, body).await
     }
 
@@ -218,6 +219,13 @@ impl Peer {
         self.check_job(id).await?;
         audit::job(&self.caller, "remove a job", id);
         self.services.jobs.remove_ended(id).await
+    }
+
+    /// Removes all jobs that have ended, of all keys, with their statements and answers. A write that is repeated
+    /// afterwards is still made once, but gets no answer.
+    pub async fn remove_all_jobs(&self) -> Result<RemovedJobs> {
+        self.check_admin("remove all jobs")?;
+        self.services.jobs.remove_history().await
     }
 
     /// Call it before a stopping peer drops its clients: their jobs are then left to other peers, not cancelled.

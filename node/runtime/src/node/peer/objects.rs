@@ -108,7 +108,7 @@ impl Peer {
         let _request = ClientRequest::begin(&self.services.node);
         let manifest = self.services.metadata.require(&name).await?;
         manifest.require_object(name.as_str())?;
-        let bytes = self.services.objects.read(&manifest, range);
+        let bytes = self.download(&manifest, range)?;
         Ok((manifest, bytes))
     }
 
@@ -213,7 +213,7 @@ impl Peer {
         self.check_read(name.as_str())?;
         let manifest = self.services.metadata.find_version(&name, &version).await?;
         manifest.require_object(name.as_str())?;
-        let bytes = self.services.objects.read(&manifest, range);
+        let bytes = self.download(&manifest, range)?;
         Ok((manifest, bytes))
     }
 

@@ -41,7 +41,7 @@ impl Peer {
         range: Option<(u64, u64)>,
     ) -> Result<BoxStream<'static, Result<Bytes>>> {
         self.check_read(object.name.as_str())?;
-        Ok(self.services.objects.read(&object.manifest, range))
+        self.download(&object.manifest, range)
     }
 
     /// Stores any bytes for a name, which is unchanged until [`Peer::commit`]. They are cut by

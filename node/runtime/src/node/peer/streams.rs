@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{Either, select};
 use futures::stream::BoxStream;
+use shoal_budget::Purpose;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
 use shoal_ports::Connector;
@@ -68,7 +69,13 @@ impl Peer {
         self.check_read(name.as_str())?;
         let live = self.services.streams.require(&name).await?;
         check_rows(&self.caller, &live)?;
-        Ok(self.while_key_lasts(self.services.streams.tail(name, live, after, follows)?))
+        Ok(self.while_key_lasts(self.services.streams.tail(
+            name,
+            live,
+            after,
+            follows,
+            self.account(Purpose::Tails),
+        )?))
     }
 
     /// How far the [tables of a query](Peer::tables_of) are. Take it before the query runs.

@@ -181,7 +181,7 @@ fn quorum_finding(status: &StatusView, layout: u64, placement: Option<&Placement
     let alive =
         belonging().filter(|it| it.state == Health::Alive || it.state == Health::Leaving && !it.stopped).count();
     let what = format!("{alive} of {all} members are alive, layout {layout}");
-    let remedy = "start the others again, or see why they are not reached; if they are lost for good: shoal recover";
+    let remedy = "start the others again, or see why they are not reached: docs/operate/troubleshooting.md#no-quorum";
     let has_majority = alive * 2 > all;
     match (has_majority, placement.map_or(has_majority, |report| report.names_have_quorum)) {
         (true, true) => Finding::fine("mesh", what),

@@ -8,7 +8,8 @@ use crate::{stdout, units};
 ///
 /// Without this command it comes back within two hours, and at once when a disk fills. It is safe while others write
 /// and read. All members must be reachable. What has expired is
-/// removed first. Other old versions and dropped tables keep their space.
+/// removed first. Other old versions and dropped tables keep their space. Afterwards, no file of any member holds the
+/// content of purged or overwritten objects.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   shoal rm -r logs/2025/ && shoal gc

@@ -1,10 +1,10 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use shoal_gateway::view::{MemberScrubView, ScrubView};
+use shoal_gateway::view::{HealthProgressView, HealthView, MemberScrubView, ScrubView};
 
 use crate::failure::Failure;
-use crate::interrupt::interruptible;
+use crate::interrupt::{interruptible, say};
 use crate::target::Target;
 use crate::{stdout, transfer, units};
 
@@ -12,7 +12,8 @@ use crate::{stdout, transfer, units};
 ///
 /// Each peer reads all of its copies once a week by itself. This command also reads them now, for
 /// example after a disk gave trouble or before one is removed. A copy that does not match its hash
-/// is set aside and restored from another holder. Interrupting the command stops the scrub.
+/// is set aside and restored from another holder. The files that hold names and small objects are
+/// verified too. Interrupting the command stops the scrub.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Exits with 0 when every copy was read and is whole now, with 4 when copies stay bad, with 3 when
@@ -63,16 +64,24 @@ impl ScrubArgs {
                 members.insert(update.id.clone(), update.clone());
                 bar.set_message(progress(members.values()));
             });
-            Ok::<_, Failure>(report.await?)
+            let report = report.await?;
+            // Only the names tell of a chunk whose last file is gone. They cannot be listed without a quorum.
+            let health = async { client.health(false).await?.report(|_: &HealthProgressView| ()).await };
+            Ok::<_, Failure>((report, health.await.map_or(0, |health| lost_objects(&health))))
         };
         // The peers stop scrubbing when the connection closes.
         let report = interruptible(work, async || {}).await;
         bar.finish_and_clear();
-        let report = report?;
+        let (report, lost) = report?;
         if self.json {
             stdout::json(&report)?;
         } else {
             print(&report)?;
+        }
+        if lost > 0 {
+            let objects = units::counted(lost, "object", "objects");
+            say(format!("Data is lost: no member has all chunks of {objects}. For the names, run: shoal health"));
+            return Err(Failure::copies());
         }
         match &report {
             report if report.is_clean() => Ok(()),
@@ -80,6 +89,11 @@ impl ScrubArgs {
             _ => Err(Failure::mesh("not all members read their copies", "see who is there with: shoal status")),
         }
     }
+}
+
+/// Counts the objects that have lost a chunk. A member that is away may have any chunk.
+fn lost_objects(health: &HealthView) -> u64 {
+    if health.members.iter().any(|member| member.away) { 0 } else { health.objects_lost }
 }
 
 /// Formats the combined progress of all members.

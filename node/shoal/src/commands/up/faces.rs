@@ -11,7 +11,7 @@ use shoal_cli::failure::Failure;
 use shoal_cli::home::Home;
 use shoal_gateway::{Api, LocalAccess};
 use shoal_host::{RunningPeer, host_name};
-use shoal_listener::{Limits, Listener, Serving, Tls};
+use shoal_listener::{Listener, Serving, Tls};
 use shoal_runtime::Peer;
 use shoal_types::Faces;
 use tokio::sync::watch;
@@ -92,7 +92,9 @@ impl FaceArgs {
                 always_tls: true,
                 serve: {
                     let api = api.clone();
-                    Box::new(move |listener, running| listener.serve(api.router(running.peer.clone()), Api::limits()))
+                    Box::new(move |listener, running| {
+                        listener.serve(api.router(running.peer.clone()), Api::limits(), running.peer.client_budget())
+                    })
                 },
             },
             Face {
@@ -100,7 +102,11 @@ impl FaceArgs {
                 address: self.s3,
                 always_tls: false,
                 serve: Box::new(move |listener, running| {
-                    listener.serve(shoal_s3::router(running.peer.clone(), &own_names), Limits::default())
+                    listener.serve(
+                        shoal_s3::router(running.peer.clone(), &own_names),
+                        shoal_s3::limits(),
+                        running.peer.client_budget(),
+                    )
                 }),
             },
             Face {
@@ -108,7 +114,11 @@ impl FaceArgs {
                 address: self.webhdfs,
                 always_tls: false,
                 serve: Box::new(|listener, running| {
-                    listener.serve(shoal_webhdfs::router(running.peer.clone()), shoal_webhdfs::limits())
+                    listener.serve(
+                        shoal_webhdfs::router(running.peer.clone()),
+                        shoal_webhdfs::limits(),
+                        running.peer.client_budget(),
+                    )
                 }),
             },
             #[cfg(feature = "spark")]
@@ -121,7 +131,12 @@ impl FaceArgs {
                     Box::new(move |listener, running| {
                         let router =
                             shoal_spark::router(running.peer.clone(), access, running.connector(), running.programs());
-                        listener.serve_over(shoal_listener::Protocol::Http2, router, shoal_spark::limits())
+                        listener.serve_over(
+                            shoal_listener::Protocol::Http2,
+                            router,
+                            shoal_spark::limits(),
+                            running.peer.client_budget(),
+                        )
                     })
                 },
             },

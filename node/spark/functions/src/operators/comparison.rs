@@ -96,9 +96,12 @@ fn is_in(call: &mut FunctionCall<'_>) -> Result<Expr> {
 
 fn between(call: &mut FunctionCall<'_>) -> Result<Expr> {
     call.expect(3..=3)?;
-    call.check_can_repeat(0)?;
     let ([value, low], [again, high]) = (pair(call, 1, Operator::GtEq)?, pair(call, 2, Operator::LtEq)?);
-    Ok(if value == again { value.between(low, high) } else { value.gt_eq(low).and(again.lt_eq(high)) })
+    if value == again {
+        return Ok(value.between(low, high));
+    }
+    call.check_can_repeat(0)?;
+    Ok(value.gt_eq(low).and(again.lt_eq(high)))
 }
 
 /// Casts values to the type in which they are compared. Returns `None` if there is none.

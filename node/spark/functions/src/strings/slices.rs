@@ -3,13 +3,15 @@
 use arrow::array::ArrayRef;
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, lit};
+use shoal_arrow::allowance::ROW_STEPS_MAX;
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_spark_plan::Literal;
 use shoal_spark_plan::SparkType::Integer;
 
 use super::calls::{TEXT, apply, text_or_binary};
 use super::positions::PositionUnit;
 use crate::function::FunctionFamily;
-use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error};
+use crate::{FunctionCall, Kernel, KernelArguments, SparkFunction, error, refusal};
 
 pub(super) const FAMILY: FunctionFamily = FunctionFamily {
     functions: &[
@@ -89,10 +91,31 @@ fn trim_ends(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (letters, ends) = (arguments.text(1)?, arguments.constant_text(2)?);
     let (trims_start, trims_end) = (ends != "TRAILING", ends != "LEADING");
     slice(arguments, |row, text| {
+        check_product("trim", text, letters.value(row), ROW_STEPS_MAX)?;
         let is_trimmed = |letter| letters.value(row).chars().any(|other| other == letter);
         let text = if trims_start { text.trim_start_matches(is_trimmed) } else { text };
         Ok(if trims_end { text.trim_end_matches(is_trimmed) } else { text })
     })
+}
+
+/// A search compares many bytes in the time of one step.
+const SEARCHED_BYTES_MAX: usize = 64 * ROW_STEPS_MAX;
+
+/// Up to this length, a second string leaves a function linear in the first.
+const SHORT_BYTES_MAX: usize = 64;
+
+/// Refuses strings whose lengths multiply to more than `most`, and checks for cancellation before long ones.
+fn check_product(function: &str, text: &str, other: &str, most: usize) -> Result<()> {
+    if other.len() <= SHORT_BYTES_MAX {
+        return Ok(());
+    }
+    if text.len().saturating_mul(other.len()) > most {
+        return Err(refusal(
+            format!("{function} of strings whose lengths multiply to more than {most}"),
+            "shorten one",
+        ));
+    }
+    check_cancelled()
 }
 
 /// Unlike in `split_part`, delimiters may overlap.
@@ -103,6 +126,7 @@ fn substring_index(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
         if count == 0 || delimiter.is_empty() {
             return Ok("");
         }
+        check_product("substring_index", text, delimiter, SEARCHED_BYTES_MAX)?;
         let windows = text.as_bytes().windows(delimiter.len()).enumerate();
         let mut found = windows.filter(|(_, window)| *window == delimiter.as_bytes()).map(|(at, _)| at);
         Ok(match count.unsigned_abs() as usize - 1 {

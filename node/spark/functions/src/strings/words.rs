@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, ListBuilder, StringViewBuilder};
 use arrow::datatypes::Int64Type;
 use datafusion::common::Result;
-use datafusion::common::utils::datafusion_strsim::levenshtein;
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_spark_plan::SparkType::{Boolean, Integer};
 use shoal_spark_plan::{Literal, SparkType};
 
@@ -63,9 +63,26 @@ fn distances(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
                 "compare their starts",
             ));
         }
-        let distance = levenshtein(left.value(row), right.value(row)) as i64;
+        let distance = levenshtein(left.value(row), right.value(row))? as i64;
         Ok(Some(if thresholds.as_ref().is_some_and(|most| distance > most.value(row)) { -1 } else { distance }))
     })
+}
+
+/// Checks for cancellation at each character of `one`.
+fn levenshtein(one: &str, other: &str) -> Result<usize> {
+    let other: Vec<char> = other.chars().collect();
+    // The distances from the characters of `one` so far to each prefix of `other`.
+    let (mut distances, mut last) = (Vec::from_iter(1..=other.len()), other.len());
+    for (at, letter) in one.chars().enumerate() {
+        check_cancelled()?;
+        let mut diagonal = at;
+        last = at + 1;
+        for (above, theirs) in distances.iter_mut().zip(&other) {
+            last = (diagonal + usize::from(letter != *theirs)).min(last.min(*above) + 1);
+            diagonal = std::mem::replace(above, last);
+        }
+    }
+    Ok(last)
 }
 
 /// A text that does not begin with a letter stays as it is.

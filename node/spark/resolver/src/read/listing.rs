@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use datafusion::common::Result;
-use globset::{Glob, GlobMatcher};
 use shoal_engine::{FileChooser, partition_pairs};
+use shoal_glob::Glob;
 use shoal_spark_functions::error;
 use shoal_spark_plan::{Read, RelationKind, Settings, SparkType, StructField};
 use shoal_types::{Error, shown_url};
@@ -43,7 +43,7 @@ pub(super) struct FileListing {
     is_recursive: bool,
     /// As `textFile` of an RDD does.
     refuses_subfolders: bool,
-    name_filter: Option<GlobMatcher>,
+    name_filter: Option<Glob>,
     /// The files that the DataFrame has found at first.
     listed: Option<BTreeSet<String>>,
     opens_files: bool,
@@ -54,7 +54,7 @@ impl FileListing {
     pub(super) fn new(paths: Vec<String>, options: &mut OptionList) -> Result<Self> {
         let glob =
             |text: String| Glob::new(&text).map_err(|why| error("INVALID_OPTIONS", format!("pathGlobFilter: {why}.")));
-        let name_filter = options.text("pathglobfilter").map(glob).transpose()?.map(|glob| glob.compile_matcher());
+        let name_filter = options.text("pathglobfilter").map(glob).transpose()?;
         let base = options.text("basepath").map(|base| plain_path(&base));
         if let Some(base) = base.as_ref().filter(|base| paths.iter().any(|path| below(base, path).is_none())) {
             return Err(error("INVALID_OPTIONS", format!("The basePath {} is not above each path.", shown_url(base))));

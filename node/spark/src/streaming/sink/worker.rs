@@ -62,8 +62,12 @@ impl Worker {
         let remote = format!("sc://{}/;x-shoal={token};session_id={}", listener.address(), context.runner.session.id);
         let access = WorkerAccess { token_hash: blake3::hash(token.as_bytes()), peer: context.runner.peer.clone() };
         let router = Router::new().fallback(crate::service::handle).layer(Extension(access));
-        let serving =
-            listener.serve_over(Protocol::Http2, router.with_state(context.host.service.clone()), crate::limits());
+        let serving = listener.serve_over(
+            Protocol::Http2,
+            router.with_state(context.host.service.clone()),
+            crate::limits(),
+            context.runner.peer.client_budget(),
+        );
         let request = json!({
             "remote": remote, "user": context.host.user, "id": query.id.id, "run_id": query.id.run_id,
             "python": function.python_version,

@@ -110,3 +110,17 @@ fn whoever_is_late_itself_gives_others_more_time_once() {
     }
     assert!(peer.timer(verdict, punctual).is_empty());
 }
+
+#[test]
+fn a_slow_member_may_be_silent_for_longer_and_is_still_declared_dead_within_twenty_seconds() {
+    let mut world = World::of(4);
+    world.run_until(Duration::from_secs(5));
+    // The third observer does not know that, and reports the death early.
+    world.peers[..2].iter_mut().for_each(|peer| peer.set_slow(identity(3).peer, true));
+    world.dead.push(3);
+    world.run_until(Duration::from_secs(5 + 10));
+    let health = |world: &World| [0, 1, 2].map(|observer| world.health(observer, 3).unwrap());
+    assert_eq!(health(&world), [Health::Suspected, Health::Suspected, Health::Dead]);
+    world.run_until(Duration::from_secs(5 + 16));
+    assert_eq!(health(&world), [Health::Dead; 3]);
+}

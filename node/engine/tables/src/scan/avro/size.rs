@@ -43,7 +43,7 @@ enum Shape {
 impl SizedType {
     /// The error says what is wrong with the schema.
     pub(super) fn parse(schema: &[u8]) -> Result<Self, &'static str> {
-        let json = serde_json::from_slice(schema).map_err(|_| "its schema is not JSON")?;
+        let json = serde_json::from_slice(schema).map_err(|_| "its schema is not JSON, or nests too deep")?;
         Self::of(&json, "", &mut HashMap::new())
     }
 

@@ -2,12 +2,10 @@
 
 use bytes::Bytes;
 use parquet::errors::{ParquetError, Result as ParquetResult};
+use shoal_arrow::thrift::{Thrift, WireType};
 
 /// A Thrift field of type `i32` whose id follows that of the field before.
 const NEXT_I32: u8 = 0x15;
-
-/// A page header nests its structs no deeper than this.
-const DEPTH_MAX: usize = 8;
 
 /// The number of a dictionary page among the kinds of pages.
 const DICTIONARY_PAGE: u32 = 2;
@@ -24,7 +22,7 @@ pub(super) struct StoredPage<'a> {
 /// Returns the pages with which a range begins.
 pub(super) fn pages(range: &[u8]) -> impl Iterator<Item = StoredPage<'_>> {
     let mut rest = Thrift(range);
-    std::iter::from_fn(move || rest.page())
+    std::iter::from_fn(move || read_page(&mut rest))
 }
 
 /// Verifies ranges that begin with a page. Other ranges, such as indexes, pass.
@@ -45,65 +43,19 @@ fn crc32(bytes: &[u8]) -> u32 {
     crc.sum()
 }
 
-/// Reads Thrift's compact protocol, as far as page headers use it.
-struct Thrift<'a>(&'a [u8]);
+fn read_page<'a>(rest: &mut Thrift<'a>) -> Option<StoredPage<'a>> {
+    let (kind, unpacked_bytes, bytes) = (next_i32(rest)?, next_i32(rest)?, next_i32(rest)?);
+    let checksum = next_i32(rest);
+    // The header of each kind of page follows, and begins with the number of values.
+    let values = next_i32(&mut Thrift(rest.0.get(1..)?)).unwrap_or(0);
+    rest.skip(WireType::Struct)?;
+    let (is_dictionary, bytes) = (kind == DICTIONARY_PAGE, rest.take(bytes.into())?);
+    Some(StoredPage { is_dictionary, unpacked_bytes, values, checksum, bytes })
+}
 
-impl<'a> Thrift<'a> {
-    fn page(&mut self) -> Option<StoredPage<'a>> {
-        let (kind, unpacked_bytes, bytes) = (self.next_i32()?, self.next_i32()?, self.next_i32()?);
-        let checksum = self.next_i32();
-        // The header of each kind of page follows, and begins with the number of values.
-        let values = Thrift(self.0.get(1..)?).next_i32().unwrap_or(0);
-        self.skip_struct(0)?;
-        let (is_dictionary, bytes) = (kind == DICTIONARY_PAGE, self.take(bytes.into())?);
-        Some(StoredPage { is_dictionary, unpacked_bytes, values, checksum, bytes })
-    }
-
-    fn next_i32(&mut self) -> Option<u32> {
-        self.0 = self.0.strip_prefix(&[NEXT_I32])?;
-        let zigzag = self.varint()? as u32;
-        Some((zigzag >> 1) ^ (zigzag & 1).wrapping_neg())
-    }
-
-    /// Skips the remaining fields of a struct.
-    fn skip_struct(&mut self, depth: usize) -> Option<()> {
-        loop {
-            let field = self.take(1)?[0];
-            if field == 0 {
-                return Some(());
-            }
-            if field >> 4 == 0 {
-                // The field's id follows in full.
-                self.varint()?;
-            }
-            match field & 0xf {
-                // Booleans, integers, bytes and structs.
-                1 | 2 => {}
-                4..=6 => self.varint().map(drop)?,
-                8 => self.varint().and_then(|bytes| self.take(bytes)).map(drop)?,
-                12 if depth < DEPTH_MAX => self.skip_struct(depth + 1)?,
-                _ => return None,
-            }
-        }
-    }
-
-    fn varint(&mut self) -> Option<u64> {
-        let mut number = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = self.take(1)?[0];
-            number |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Some(number);
-            }
-        }
-        None
-    }
-
-    fn take(&mut self, bytes: u64) -> Option<&'a [u8]> {
-        let (taken, rest) = self.0.split_at_checked(usize::try_from(bytes).ok()?)?;
-        self.0 = rest;
-        Some(taken)
-    }
+fn next_i32(rest: &mut Thrift<'_>) -> Option<u32> {
+    rest.0 = rest.0.strip_prefix(&[NEXT_I32])?;
+    Some(rest.integer()? as u32)
 }
 
 #[cfg(test)]

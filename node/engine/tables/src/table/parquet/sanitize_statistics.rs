@@ -27,7 +27,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use object_store::ObjectMeta;
+use object_store::{ObjectMeta, ObjectStore};
 use parquet::arrow::arrow_reader::ArrowReaderOptions;
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::basic::{LogicalType, SortOrder, Type};
@@ -50,6 +50,7 @@ use super::row_count::with_counted_rows;
 #[derive(Debug)]
 pub(crate) struct SanitizingReaderFactory {
     readers: CachedParquetFileReaderFactory,
+    store: Arc<dyn ObjectStore>,
     footers: Arc<FileMetadataCache>,
     memory: Arc<dyn MemoryPool>,
 }
@@ -58,8 +59,9 @@ impl SanitizingReaderFactory {
     /// Makes a factory for the plan's snapshots that shares the footer cache.
     pub(crate) fn new(env: &RuntimeEnv, url: &ObjectStoreUrl) -> DfResult<Self> {
         let footers = env.cache_manager.get_file_metadata_cache();
-        let readers = CachedParquetFileReaderFactory::new(env.object_store(url)?, Arc::clone(&footers));
-        Ok(Self { readers, footers, memory: Arc::clone(&env.memory_pool) })
+        let store = env.object_store(url)?;
+        let readers = CachedParquetFileReaderFactory::new(Arc::clone(&store), Arc::clone(&footers));
+        Ok(Self { readers, store, footers, memory: Arc::clone(&env.memory_pool) })
     }
 }
 
@@ -74,6 +76,8 @@ impl ParquetFileReaderFactory for SanitizingReaderFactory {
         Ok(Box::new(SanitizingReader {
             file: file.object_meta.clone(),
             reader: self.readers.create_reader(partition, file, footer_bytes_guess, metrics)?,
+            store: Arc::clone(&self.store),
+            footer_bytes_guess,
             footers: Arc::clone(&self.footers),
             memory: MemoryConsumer::new(READER).register(&self.memory),
         }))
@@ -83,6 +87,8 @@ impl ParquetFileReaderFactory for SanitizingReaderFactory {
 struct SanitizingReader {
     file: ObjectMeta,
     reader: Box<dyn AsyncFileReader + Send>,
+    store: Arc<dyn ObjectStore>,
+    footer_bytes_guess: Option<usize>,
     footers: Arc<FileMetadataCache>,
     memory: MemoryReservation,
 }
@@ -95,7 +101,7 @@ impl SanitizingReader {
         verify_pages(&stored)?;
         let columns = measure(&stored);
         let footer = match columns.iter().any(ColumnPages::is_large) {
-            true => Some(self.get_metadata(Some(&ArrowReaderOptions::new())).await?),
+            true => Some(self.get_metadata(None).await?),
             false => None,
         };
         let footer = footer.map(|footer| (batch_rows(&footer), footer));
@@ -125,20 +131,9 @@ impl AsyncFileReader for SanitizingReader {
 
     fn get_metadata<'a>(
         &'a mut self,
-        options: Option<&'a ArrowReaderOptions>,
+        _: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, ParquetResult<Arc<ParquetMetaData>>> {
-        async move {
-            if let Some(footer) = footer_cache::get(self.footers.as_ref(), &self.file) {
-                return Ok(footer);
-            }
-            let footer = sanitize_metadata(self.reader.get_metadata(options).await?)?;
-            // Options may leave the page index out.
-            if options.is_none() {
-                footer_cache::put(self.footers.as_ref(), &self.file, &footer);
-            }
-            Ok(footer)
-        }
-        .boxed()
+        footer_cache::load(self.footers.as_ref(), self.store.as_ref(), &self.file, self.footer_bytes_guess).boxed()
     }
 }
 

@@ -130,6 +130,8 @@ struct ScrubPass {
     resume: Duration,
     after: Option<ChunkId>,
     found: LastScrub,
+    /// Why the registers stay damaged. It is reported after the last counts.
+    failure: Option<Error>,
 }
 
 impl ScrubPass {
@@ -142,12 +144,23 @@ impl ScrubPass {
             ));
         }
         let began = repair.ports.clock.now();
-        Ok(Self { repair, rate: rate.max(1), began, resume: began, after: None, found: LastScrub::default() })
+        Ok(Self {
+            repair,
+            rate: rate.max(1),
+            began,
+            resume: began,
+            after: None,
+            found: LastScrub::default(),
+            failure: None,
+        })
     }
 
     /// Continues until there is progress to report: after [`SAID_EVERY`], or at the
     /// end.
     async fn step(&mut self) -> Result<ScrubProgress> {
+        if let Some(failure) = self.failure.take() {
+            return Err(failure);
+        }
         let clock = self.repair.ports.clock.clone();
         let until = clock.now() + SAID_EVERY;
         let mut is_done = false;
@@ -165,6 +178,7 @@ impl ScrubPass {
             self.resume = read_at + time_of(self.found.bytes - before, self.rate);
         }
         if is_done {
+            self.failure = self.repair.scrub_registers(&mut self.found).await.err();
             self.repair.note_scrub(self.found).await;
         }
         let store = self.repair.ports.store.clone();
@@ -178,7 +192,7 @@ impl ScrubPass {
             bad,
             mended,
             since_ms: u64::try_from(clock.now().saturating_sub(self.began).as_millis()).unwrap_or(u64::MAX),
-            is_done,
+            is_done: is_done && self.failure.is_none(),
         })
     }
 }

@@ -1,12 +1,13 @@
 //! Finds the files that a URL stands for: one, those in a folder, or those that match a pattern.
 
 use futures::future::try_join_all;
+use shoal_glob::Glob;
 use shoal_ports::TableFile;
 use shoal_types::{Error, ErrorCode, RemoteFile, Result, is_web_url, shown_url};
 
 use super::RemoteFiles;
 use super::output::UNFINISHED;
-use crate::jobs::tables::{glob, has_hidden_part};
+use crate::jobs::tables::has_hidden_part;
 
 /// If a pattern selects at most so many subfolders, each is listed by itself.
 const LISTED_FOLDERS_MAX: usize = 32;
@@ -29,7 +30,7 @@ impl RemoteFiles {
                 Error::not_found(format!("there is no file at '{shown}'"), hint).with_code(ErrorCode::UndefinedFile)
             );
         }
-        let matcher = if pattern.is_empty() { None } else { Some(glob(pattern)?) };
+        let matcher = if pattern.is_empty() { None } else { Some(Glob::new(pattern)?) };
         let listed = self.list_for(&folder, pattern).await?;
         let takes_hidden = has_hidden_part(pattern);
         let is_meant = |file: &&RemoteFile| {
@@ -70,7 +71,7 @@ impl RemoteFiles {
             return Ok(self.request(folder)?.list_folder(folder).await?.files);
         }
         // The first part is no glob if the slash behind it stands between braces.
-        if let Some(first) = glob(first).ok().filter(|_| is_one_level && first != "*") {
+        if let Some(first) = Glob::new(first).ok().filter(|_| is_one_level && first != "*") {
             let all = self.request(folder)?.list_folder(folder).await?.folders;
             let meant: Vec<_> = all.iter().filter(|name| first.is_match(name)).collect();
             if meant.len() < all.len() && meant.len() <= LISTED_FOLDERS_MAX {

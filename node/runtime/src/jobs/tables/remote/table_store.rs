@@ -118,6 +118,10 @@ impl TableStore for RoutingTableStore {
         .boxed()
     }
 
+    fn purge(&self, folder: &str, is_wanted: fn(&str) -> bool) -> BoxFuture<'static, Result<()>> {
+        if is_remote_url(folder) { futures::future::ok(()).boxed() } else { self.home.purge(folder, is_wanted) }
+    }
+
     fn publish(&self, job: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {
         if !is_remote_url(folder) {
             return self.home.publish(job, folder, name, content);

@@ -11,10 +11,15 @@ use crate::target::Target;
 
 Examples:
   shoal job rm jzq5kx4d6rm2w3ha
+  shoal job rm --all
   shoal job rm $(shoal job ls --json | jq -r '.[] | select(.state == \"done\") | .id')")]
 pub struct RemoveArgs {
-    #[arg(value_name = "ID", required = true)]
+    #[arg(value_name = "ID", required_unless_present = "all")]
     ids: Vec<String>,
+
+    /// All jobs that have ended, of all keys, and the answers that are kept for repeated writes.
+    #[arg(long, conflicts_with = "ids")]
+    all: bool,
 
     /// Print the ids of the removed jobs as one JSON object.
     #[arg(long)]
@@ -28,6 +33,14 @@ impl RemoveArgs {
     /// Goes on after a job that cannot be removed, and ends with the last failure.
     pub(super) async fn run(self) -> Result<(), Failure> {
         let client = self.target.client()?;
+        if self.all {
+            let jobs = client.remove_all_jobs().await?;
+            eprintln!("removed jobs: {}", jobs.removed.len());
+            if !jobs.left.is_empty() {
+                eprintln!("these stay, because they run or may belong to a script that does: {}", jobs.left.join(" "));
+            }
+            return if self.json { stdout::json(&jobs) } else { Ok(()) };
+        }
         let (mut removed, mut last_failure) = (Vec::new(), None::<Failure>);
         for id in &self.ids {
             match client.remove_job(id).await {

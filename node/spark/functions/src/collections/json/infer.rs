@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 
 use datafusion::common::Result;
 use shoal_spark_plan::{Literal, SparkType, StructField};
+use shoal_types::limits::TYPE_DEPTH_MAX;
 
 use super::{Json, JsonOptions};
 use crate::datetime::{DatetimePattern, parse_timestamp};
 use crate::refusal;
-
-/// Plans and Arrow's formats recurse through types.
-const TYPE_DEPTH_MAX: usize = 48;
 
 /// Returns the type of one value.
 pub(crate) fn infer(value: &Json<'_>, options: &JsonOptions) -> Result<SparkType> {
@@ -55,7 +53,8 @@ pub(crate) fn settle(data_type: SparkType, options: &JsonOptions) -> Option<Spar
 }
 
 fn infer_at(value: &Json<'_>, options: &JsonOptions, depth: usize) -> Result<SparkType> {
-    if depth > TYPE_DEPTH_MAX {
+    // A record is a struct around its columns.
+    if depth > TYPE_DEPTH_MAX + 1 {
         return Err(refusal(format!("inferring a type of more than {TYPE_DEPTH_MAX} levels"), "give a schema"));
     }
     let decimal = |digits: &str| Some(Literal::decimal(digits)?.data_type());

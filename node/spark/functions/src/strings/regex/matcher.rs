@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use datafusion::common::{DataFusionError, Result};
 use fancy_regex::{Captures, Regex, RegexBuilder};
+use shoal_arrow::cancellation::check_cancelled;
 
 use super::syntax::{LINE_ENDS, LineEndings, translate};
 use crate::by_row::add_to_batch;
@@ -71,6 +72,8 @@ impl RegexMatcher {
     }
 
     fn regex_for(&self, text: &str) -> Result<&Regex> {
+        // Each search begins here.
+        check_cancelled()?;
         match self.for_line_break.get() {
             _ if !text.ends_with(LINE_ENDS) => Ok(&self.plain),
             Some(regex) => Ok(regex),

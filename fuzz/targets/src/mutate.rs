@@ -74,3 +74,57 @@ pub(super) fn mutated(seeds: &[Vec<u8>], random: &mut Random) -> Vec<u8> {
     }
     bytes
 }
+
+/// Numbers and signs that a parser of text may not expect.
+const ODD_WORDS: [&str; 14] = [
+    "0",
+    "-1",
+    "2147483648",
+    "9223372036854775807",
+    "-9223372036854775808",
+    "18446744073709551616",
+    "1e999",
+    "''",
+    "\"",
+    "\\",
+    "é",
+    "İ",
+    "\0",
+    "\n",
+];
+
+/// One of the seeds with a few words replaced, removed or repeated. A repeated opening nests what follows it.
+pub(super) fn mutated_text(seeds: &[Vec<u8>], random: &mut Random) -> Vec<u8> {
+    if random.below(8) == 0 {
+        return mutated(seeds, random);
+    }
+    let mut words = words_of(random.choose::<Vec<u8>>(seeds));
+    for _ in 0..1 + random.below(3) {
+        let replaced = span(words.len(), random);
+        let replacement = match random.below(8) {
+            0 => Vec::new(),
+            1 | 2 => vec![random.choose(&ODD_WORDS).as_bytes()],
+            3 => words[replaced.clone()].repeat(2 << random.below(11)),
+            _ => {
+                let other = words_of(random.choose::<Vec<u8>>(seeds));
+                other[span(other.len(), random)].to_vec()
+            }
+        };
+        words.splice(replaced, replacement);
+    }
+    let mut bytes = words.concat();
+    bytes.truncate(BYTES_MAX);
+    bytes
+}
+
+/// Splits a text into runs of letters and digits, and single other bytes.
+fn words_of(text: &[u8]) -> Vec<&[u8]> {
+    let is_letter = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_' || !byte.is_ascii();
+    text.chunk_by(|one, next| is_letter(one) && is_letter(next)).collect()
+}
+
+/// Chooses a few neighbouring words, most often one.
+fn span(words: usize, random: &mut Random) -> std::ops::Range<usize> {
+    let (start, longest) = (random.below(words), 1 << random.below(4));
+    start..words.min(start + 1 + random.below(longest))
+}
