@@ -19,6 +19,7 @@ use datafusion::logical_expr::{
 use datafusion::physical_expr::PhysicalExpr;
 use shoal_arrow::allowance::{self, MORE_MEMORY};
 use shoal_arrow::batches::DECODED_BYTES_TARGET;
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
@@ -121,6 +122,7 @@ impl PhysicalExpr for InParts {
         let mut left = allowance::call_bytes() as f64 + items.columns().iter().map(held_bytes).sum::<f64>();
         let (mut results, mut parts) = (Vec::<ArrayRef>::new(), vec![(0, items.num_rows())]);
         while let Some((start, length)) = parts.pop() {
+            check_cancelled()?;
             let Some(result) = self.try_part(&items.slice(start, length))? else {
                 parts.extend([(start + length / 2, length - length / 2), (start, length / 2)]);
                 continue;

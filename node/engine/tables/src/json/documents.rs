@@ -8,6 +8,7 @@ use arrow::datatypes::DataType;
 use datafusion::common::{Result as DfResult, exec_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 use shoal_arrow::allowance;
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_arrow::function_names::{JSON_CANONICAL, JSON_CONTAINS, JSON_DELETE, JSON_MERGE};
 use shoal_types::limits::JSON_DEPTH_MAX;
 
@@ -123,13 +124,14 @@ impl Document {
         }
     }
 
+    /// Two arrays take the product of their lengths, so it gives up once its statement is cancelled.
     fn contains(&self, part: &Self, is_top: bool) -> bool {
         match (self, part) {
             (Self::Object(members), Self::Object(parts)) => {
                 parts.iter().all(|(name, part)| members.get(name).is_some_and(|it| it.contains(part, false)))
             }
             (Self::Array(items), Self::Array(parts)) => {
-                parts.iter().all(|part| items.iter().any(|it| it.contains(part, false)))
+                parts.iter().all(|part| check_cancelled().is_ok() && items.iter().any(|it| it.contains(part, false)))
             }
             (Self::Array(items), Self::Text(_) | Self::Bare(_)) => {
                 is_top && items.iter().any(|it| it.contains(part, false))
@@ -215,11 +217,11 @@ impl DocumentFunction {
 
     fn truth(&self, json: &str, other: &str) -> DfResult<bool> {
         let document = Document::parse(json)?;
-        Ok(if self.name == HAS_KEY {
-            document.has_key(other)
-        } else {
-            document.contains(&Document::parse(other)?, true)
-        })
+        if self.name == HAS_KEY {
+            return Ok(document.has_key(other));
+        }
+        let contains = document.contains(&Document::parse(other)?, true);
+        check_cancelled().map(|()| contains)
     }
 
     fn lists(&self, texts: &StringViewArray) -> DfResult<ArrayRef> {

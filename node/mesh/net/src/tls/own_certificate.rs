@@ -4,7 +4,7 @@
 
 use futures_rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use libp2p::identity::Keypair;
-use rcgen::{CertificateParams, CustomExtension, DistinguishedName, KeyPair, PKCS_ECDSA_P256_SHA256};
+use rcgen::{CertificateParams, CustomExtension, DistinguishedName, KeyPair, PKCS_ECDSA_P256_SHA256, PublicKeyData};
 
 /// The extension that binds a certificate's key to a peer's identity.
 const EXTENSION_OID: [u64; 9] = [1, 3, 6, 1, 4, 1, 53594, 1, 1];
@@ -17,7 +17,7 @@ pub(super) fn generate(
     identity: &Keypair,
 ) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), Box<dyn std::error::Error>> {
     let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
-    let signature = identity.sign(&[SIGNED_PREFIX, &key.public_key_der()].concat())?;
+    let signature = identity.sign(&[SIGNED_PREFIX, &key.subject_public_key_info()].concat())?;
     let signed_key = yasna::encode_der(&(identity.public().encode_protobuf(), signature));
     let mut extension = CustomExtension::from_oid_content(&EXTENSION_OID, signed_key);
     extension.set_criticality(true);

@@ -101,7 +101,7 @@ impl Checksums {
 }
 
 fn numbered_checksums(offset: u64, pages: &[u8]) -> impl Iterator<Item = (usize, u32)> {
-    (page_count(offset)..).zip(pages.chunks_exact(PAGE_BYTES).map(checksum))
+    (page_count(offset)..).zip(pages.as_chunks::<PAGE_BYTES>().0.iter().map(|page| checksum(page)))
 }
 
 fn checksum(bytes: &[u8]) -> u32 {

@@ -87,7 +87,7 @@ impl Metadata {
 
     /// Deletes the registers that this peer is no acceptor of under a settled layout, unless that is done.
     pub async fn forget_moved_registers(&self, layout: &ClusterMap) -> Result<()> {
-        let mut from = Some(register_scan::FIRST).filter(|_| !self.cleanup_status.is_done(layout.id()));
+        let mut from = (!self.cleanup_status.is_done(layout.id())).then_some(register_scan::FIRST);
         while let Some(begin) = from {
             let (mut page, next) = self.consensus.scan_registers(begin).await?;
             page.retain(|entry| !entry.key.placed_by().is_some_and(|name| layout.is_acceptor(self.me, name)));

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use bytes::Bytes;
-use redb::ReadableDatabase;
+use redb::{ReadableDatabase, ReadableTable};
 use shoal_ports::WritePriority;
 use shoal_types::{Error, Result};
 
@@ -69,7 +69,7 @@ impl Database {
                     Some((last, key)) if table == *last => Bound::Excluded(key.as_slice()),
                     _ => Bound::Unbounded,
                 };
-                for row in snapshot.open_table(table.definition())?.range::<&[u8]>((from, Bound::Unbounded))? {
+                for row in snapshot.open_table(table.definition())?.range((from, Bound::Unbounded))? {
                     let (key, value) = row?;
                     bytes += key.value().len() + value.value().len();
                     rows.insert((table, key.value().to_vec()), Some(Bytes::copy_from_slice(value.value())));
