@@ -92,3 +92,23 @@ fn the_recipe_erases_the_former_versions_in_a_bucket_with_a_history() {
     mesh.peers[0].ok(&["bucket", "set", "crm", "--history", "30d"]);
     check_erasure(&mesh);
 }
+
+#[test]
+fn a_bucket_with_versions_keeps_nothing_of_a_purged_table_under_any_of_its_names() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    peer.ok(&["bucket", "set", "crm", "--history", "30d"]);
+    let create = |table: &str| format!("CREATE TABLE crm.{table} AS SELECT '{EMAIL}' AS email");
+    for script in [
+        format!("{}; DROP TABLE crm.a PURGE", create("a")),
+        format!("{}; DROP TABLE crm.b; DROP TABLE crm.b PURGE", create("b")),
+        format!("{}; ALTER TABLE crm.c RENAME TO d; DROP TABLE crm.d PURGE", create("c")),
+        format!("{}; DROP TABLE crm.e; UNDROP TABLE crm.e; ALTER TABLE crm.e RENAME TO people", create("e")),
+    ] {
+        sql(peer, &[], &script);
+    }
+    for command in recipe() {
+        peer.ok(&command);
+    }
+    assert_eq!(files_with_email(mesh.dir.path()), [""; 0].map(PathBuf::from));
+}

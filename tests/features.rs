@@ -5,9 +5,14 @@ use std::process::Command;
 
 /// Each crate that a package is built from, with its features: `tokio v1.54.1 bytes,fs,…`.
 fn crates_of(package: &str) -> BTreeSet<String> {
+    crates_in(&["--edges", "normal,build", "--package", package])
+}
+
+fn crates_in(selection: &[&str]) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--offline", "--edges", "normal,build", "--prefix", "none", "--format", "{p} {f}", "--package"])
-        .args([package, "--manifest-path", concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml")])
+        .args(["tree", "--offline", "--prefix", "none", "--format", "{p} {f}"])
+        .args(selection)
+        .args(["--manifest-path", concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml")])
         // Without a target, the tree has a crate only once that both macros and the program use.
         .args(["--target", "host-tuple"])
         .output()
@@ -32,4 +37,11 @@ fn the_first_command_builds_no_engine_and_nothing_that_the_binary_builds_again()
         })
         .collect();
     assert!(differing.is_empty(), "give these the binary's features in node/mesh/features:\n{}", differing.join("\n"));
+}
+
+#[test]
+fn the_tests_build_nothing_again_that_the_binary_has_built() {
+    let (binary, tests) = (crates_of("shoal"), crates_in(&["--edges", "normal,build,dev", "--workspace"]));
+    let differing = Vec::from_iter(binary.difference(&tests));
+    assert!(differing.is_empty(), "give these the tests' features in node/shoal: {differing:#?}");
 }

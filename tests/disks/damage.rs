@@ -210,6 +210,17 @@ fn a_lone_peer_repairs_or_refuses_a_sample_of_damaged_files() {
 }
 
 #[test]
+fn a_lone_peer_without_any_registers_founds_no_mesh_over_its_chunks() {
+    let stopped = StoppedMesh::new(1, Stop::Clean);
+    let victim = Victim(stopped.mesh.peers[0].dir.clone());
+    for kind in KINDS.iter().filter(|kind| kind.starts_with("registers.")) {
+        Damage::Delete.apply(&victim.0.join(kind));
+    }
+    assert!(String::from_utf8_lossy(&victim.up(&[], "").stderr).contains("registers.* are missing"));
+    said(&["up"], victim.up(&["--new"], ""));
+}
+
+#[test]
 fn a_killed_member_with_a_truncated_log_does_not_vote_and_returns_by_the_hint() {
     let stopped = StoppedMesh::new(3, Stop::Kill);
     assert_eq!(stopped.check("registers.0.log", Damage::Truncate), Some(Outcome::RefusedStart));

@@ -106,8 +106,8 @@ impl Engine {
             builder.worker_threads(config.threads.max(1)).enable_all().build().map_err(no_threads)
         };
         let tasks = runtime("shoal-engine")?;
-        let planning =
-            PlanningThreads::new(named(Builder::new_current_thread(), "shoal-planner"), tasks.handle().clone());
+        let pool = named(Builder::new_current_thread(), "shoal-planner");
+        let planning = PlanningThreads::new(pool, tasks.handle().clone(), config.working_memory_bytes / 2);
         let threads = Threads { tasks, outputs: runtime("shoal-outputs")?, planning: planning.map_err(no_threads)? };
         cancel_spawned_tasks();
 
@@ -246,6 +246,16 @@ impl Engine {
         work: impl Future<Output = Result<T>> + Send + 'static,
     ) -> BoxFuture<'static, Result<T>> {
         self.threads.as_ref().map_or_else(|| self.stopping(), |threads| threads.planning.spawn(work))
+    }
+
+    /// Like [`Self::spawn_planning`], for a statement of `text_bytes` that plans no others.
+    fn spawn_statement<T: Send + 'static>(
+        &self,
+        text_bytes: usize,
+        work: BoxFuture<'static, Result<T>>,
+    ) -> BoxFuture<'static, Result<T>> {
+        let Some(Threads { planning, .. }) = &self.threads else { return self.stopping() };
+        planning.spawn(planning.in_turn(text_bytes, work))
     }
 
     fn stopping<T: Send + 'static>(&self) -> BoxFuture<'static, Result<T>> {

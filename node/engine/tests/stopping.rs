@@ -44,6 +44,44 @@ async fn a_slow_function_that_nobody_waits_for_leaves_its_thread_to_others() {
     }
 }
 
+/// The one row would take hours.
+#[tokio::test]
+async fn a_slow_row_that_nobody_waits_for_leaves_its_thread_to_others() {
+    let mesh = Mesh::with(1, |config| EngineConfig { threads: 1, ..config });
+    let matches = "repeat('A', 2000000 + value), '.*[^A-Z]|[A-Z]'";
+    for call in [
+        format!("regexp_count({matches})"),
+        format!("regexp_instr({matches}, 1, 2000000)"),
+        format!("regexp_replace({matches}, '', 'g')"),
+        format!("regexp_extract_all({matches})"),
+        "__json_contains('[' || repeat('1,', 200000 + value) || '2]', '[' || repeat('2,', 200000) || '2]')".into(),
+    ] {
+        let slow = format!("SELECT {call} FROM range(1)");
+        let ended = tokio::time::timeout(Duration::from_millis(500), mesh.sql(&slow)).await;
+        assert!(ended.is_err(), "{call}: {:?}", ended.map(|it| it.err()));
+        assert_eq!(mesh.sql("SELECT count(*) FROM range(3)").await.unwrap().rows(), 1);
+    }
+}
+
+#[tokio::test]
+async fn functions_over_all_matches_count_characters_and_keep_nulls() {
+    let mesh = Mesh::new(1);
+    for (call, expected) in [
+        ("regexp_count(s, 'a')", "2"),
+        ("regexp_count(s, 'a', 3, 'i')", "2"),
+        ("regexp_count(s, '', 99)", "0"),
+        ("regexp_instr(s, 'a', 1, 2)", "6"),
+        ("regexp_instr(s, 'a(b)', 3, 1, 'i', 1)", "5"),
+        ("regexp_instr(s, 'a', 1, 3)", "0"),
+        ("regexp_replace(s, 'a(b)', '\\1$', 'gi')", "éb$b$a"),
+        ("regexp_replace(s, 'A', '', 'i')", "ébAba"),
+        ("regexp_replace(s, '', '-', 'g')", "-é-a-b-A-b-a-"),
+    ] {
+        let sql = format!("SELECT max({call}), count({call}) FROM (VALUES ('éabAba'), (NULL)) t(s)");
+        assert_eq!(mesh.lines(&sql).await, [format!("{expected},1")], "{call}");
+    }
+}
+
 #[tokio::test]
 async fn a_row_that_alone_would_take_too_long_is_refused() {
     let mesh = Mesh::new(1);
@@ -73,6 +111,21 @@ async fn a_batch_in_parts_gives_the_same_rows() {
     for (test, expected) in [("~", "0,599"), ("!~", "599,599"), ("~*", "86,599"), ("!~*", "513,599")] {
         assert_eq!(mesh.lines(&of_rows(&format!("(repeat('X', 40) || '3%') {test} ({pattern})"))).await, [expected]);
     }
+}
+
+/// On a small peer, two long statements must not be planned at once. The second waits, and a short one does not.
+#[tokio::test]
+async fn a_long_statement_waits_until_the_planning_of_another_is_cancelled() {
+    let mesh = Mesh::with(1, |config| EngineConfig { working_memory_bytes: 64 << 20, ..config });
+    let padded = |sql: &str| format!("{sql} -- {}", "x".repeat(100 << 10));
+    let calls = (0..480).fold("value".to_owned(), |inner, _| format!("abs({inner})"));
+    let (costly, long) = (padded(&format!("SELECT {calls} FROM range(2)")), padded("SELECT 2"));
+    let (mut first, mut second) = (Box::pin(mesh.sql(&costly)), Box::pin(mesh.sql(&long)));
+    assert!(tokio::time::timeout(Duration::from_millis(500), &mut first).await.is_err());
+    assert!(tokio::time::timeout(Duration::from_millis(500), &mut second).await.is_err());
+    assert_eq!(mesh.lines("SELECT 1").await, ["1"]);
+    drop(first);
+    assert_eq!(second.await.unwrap().lines(), ["2"]);
 }
 
 /// Planning ran on the threads of tasks, and held them until it ended.

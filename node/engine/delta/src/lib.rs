@@ -41,6 +41,7 @@ mod appends;
 mod cache;
 mod change_data;
 mod change_feed;
+mod checkpoint;
 mod clone;
 mod column_changes;
 mod commit;

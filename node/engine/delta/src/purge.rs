@@ -1,30 +1,14 @@
 //! Deletes all that a table's folder holds of its earlier versions. See "Purging" in `docs/design/upkeep.md`.
 
-use std::collections::HashSet;
-use std::io::Cursor;
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
-use arrow::json::ReaderBuilder;
-use bytes::Bytes;
-use delta_kernel::actions::get_commit_schema;
-use delta_kernel::engine::arrow_utils::json_arrow_schema;
-use delta_kernel::engine::{to_json_bytes, writer_options};
-use delta_kernel::{FilteredEngineData, KernelResult};
-use parquet::arrow::ArrowWriter;
-use parquet::basic::Compression;
-use parquet::file::properties::WriterProperties;
-use serde_json::{Value, json};
+use serde_json::Value;
 use shoal_types::{Error, Result};
 
+use crate::checkpoint::encode_state;
 use crate::contents::{is_change_data, is_in_log, is_named_like_data, is_staged};
-use crate::kernel::Kernel;
-use crate::log::LOG_FOLDER;
-use crate::replay::open;
-use crate::transaction::json_lines;
+use crate::rename::RENAME_OPERATION;
 use crate::{DeltaLog, Snapshot};
-
-/// The kinds of actions that a checkpoint has.
-const CHECKPOINT_ACTIONS: [&str; 6] = ["add", "remove", "metaData", "protocol", "txn", "domainMetadata"];
 
 /// With these features a log holds files that a purge would miss, or must not delete.
 const UNPURGEABLE_FEATURES: [&str; 2] = ["checkpointProtection", "v2Checkpoint"];
@@ -44,6 +28,29 @@ impl DeltaLog {
         ))
     }
 
+    /// Has the store forget what it keeps of the table under the names that its log knows from renames.
+    pub async fn purge_former_names(&self) -> Result<()> {
+        let history = self.history(usize::MAX).await?;
+        let renames = history.iter().filter(|entry| entry.operation == RENAME_OPERATION);
+        let parameters = renames.filter_map(|entry| serde_json::from_str::<Value>(&entry.parameters).ok());
+        let folders: BTreeSet<String> = parameters.filter_map(|it| Some(it["from"].as_str()?.to_owned())).collect();
+        for folder in folders {
+            Self::new(self.store.clone(), &folder).purge_deleted_files().await?;
+        }
+        Ok(())
+    }
+
+    /// Has the store forget the files that tables have deleted from this folder, and from its trash.
+    pub async fn purge_deleted_files(&self) -> Result<()> {
+        let is_own =
+            |path: &str| is_in_log(path) || is_change_data(path) || is_staged(path) || is_named_like_data(path, "");
+        self.store.purge(self.folder(), is_own).await?;
+        for (trash, _) in self.trashes() {
+            self.store.purge(&trash.folder(), |_| true).await?;
+        }
+        Ok(())
+    }
+
     /// Makes `version` the first of the log, and has the store forget the files that the table has deleted.
     pub async fn purge_before(&self, version: u64) -> Result<()> {
         let overtaken = || Error::conflict(self.folder(), "the table was dropped or purged during VACUUM");
@@ -52,63 +59,21 @@ impl DeltaLog {
             return Err(overtaken());
         }
         let table = self.replay(&listing, version).await?.ok_or_else(overtaken)?;
-        let checkpoint = self.with_kernel(listing.files.clone(), move |kernel| encode_state(kernel, version)).await?;
+        // Removals name partitions, and may have statistics.
+        let encode = move |kernel: &_| encode_state(kernel, version, i64::MAX);
+        let checkpoint = self.with_kernel(listing.files.clone(), encode).await?;
         if checkpoint.files != table.files.len() {
             return Err(Error::bug(format!("a checkpoint of '{}' would not have its files", self.folder())));
         }
-        let hint = json!({ "version": version, "size": checkpoint.actions }).to_string();
-        let name = self.name_of(&format!("{LOG_FOLDER}/{version:020}.checkpoint.parquet"));
-        self.store.replace(&name, checkpoint.content).await?;
-        // After a drop, the next table in this folder must not inherit it.
-        if !self.exists(&table.anchor).await? {
-            return self.remove_named(&name).await.and(Err(overtaken()));
+        self.store_checkpoint(version, checkpoint).await?;
+        if !self.keep_checkpoint(version, &table.anchor).await? {
+            return Err(overtaken());
         }
-        self.store.replace(&self.name_of(&format!("{LOG_FOLDER}/_last_checkpoint")), hint.into()).await?;
         self.keep_origin(&table).await?;
         // One by one and oldest first, as `LogAnchor` requires.
         for (_, file) in listing.versioned(|_| true).filter(|(at, _)| *at < version) {
             self.store.remove(file).await?;
         }
-        let is_own =
-            |path: &str| is_in_log(path) || is_change_data(path) || is_staged(path) || is_named_like_data(path, "");
-        self.store.purge(self.folder(), is_own).await
+        self.purge_deleted_files().await
     }
-}
-
-/// A checkpoint without `remove` actions, which name partitions and may have statistics.
-struct Checkpoint {
-    content: Bytes,
-    actions: usize,
-    files: usize,
-}
-
-/// Encodes the state of a version. The kernel's own writer keeps removals, and refuses tables with constraints.
-fn encode_state(kernel: &Kernel, version: u64) -> KernelResult<Checkpoint> {
-    let (snapshot, schema) = (open(kernel, version)?, get_commit_schema().project(&CHECKPOINT_ACTIONS)?);
-    let (mut seen, mut lines, mut actions, mut files) = (HashSet::new(), Vec::new(), 0, 0);
-    // The newest actions come first, and each overrides all earlier ones on its subject.
-    for batch in snapshot.log_segment().read_actions(kernel, schema.clone())? {
-        let json = to_json_bytes(std::iter::once(Ok(FilteredEngineData::with_all_rows_selected(batch?.actions))))?;
-        for row in serde_json::Deserializer::from_slice(&json).into_iter::<Value>() {
-            let row = row?;
-            let Some(kind) = CHECKPOINT_ACTIONS.into_iter().find(|kind| row[*kind].is_object()) else { continue };
-            let (action, vector) = (&row[kind], &row[kind]["deletionVector"]);
-            let subject = match kind {
-                "add" | "remove" => json!([action["path"], vector["pathOrInlineDv"], vector["offset"]]),
-                _ => json!({ kind: [action["appId"], action["domain"]] }),
-            };
-            if seen.insert(subject.to_string()) && kind != "remove" && action["removed"] != true {
-                (actions, files) = (actions + 1, files + usize::from(kind == "add"));
-                lines.extend_from_slice(&json_lines([row]));
-            }
-        }
-    }
-    let schema = Arc::new(json_arrow_schema(&schema)?);
-    let properties = WriterProperties::builder().set_compression(Compression::ZSTD(Default::default()));
-    let options = writer_options().with_properties(properties.build());
-    let mut writer = ArrowWriter::try_new_with_options(Vec::new(), schema.clone(), options)?;
-    for batch in ReaderBuilder::new(schema).build(Cursor::new(lines))? {
-        writer.write(&batch?)?;
-    }
-    Ok(Checkpoint { content: writer.into_inner()?.into(), actions, files })
 }

@@ -27,6 +27,9 @@ const POLL_MS: u64 = 50;
 /// How often a rename begins. Others call one off whose statement has stalled before its claim.
 const ATTEMPTS_MAX: u32 = 4;
 
+/// The operation of a rename in a table's history.
+pub(crate) const RENAME_OPERATION: &str = "RENAME TABLE";
+
 /// A rename that has frozen its table.
 struct Rename {
     from: DeltaLog,
@@ -70,7 +73,7 @@ impl DeltaLog {
         id: &str,
         changes: Option<&PreparedCommit>,
     ) -> Result<RenameMarker> {
-        let mut transaction = Transaction::new(id.to_owned(), "RENAME TABLE", Some(snapshot), Isolation::Replaces);
+        let mut transaction = Transaction::new(id.to_owned(), RENAME_OPERATION, Some(snapshot), Isolation::Replaces);
         transaction.parameters.extend([("from", self), ("to", to)].map(|(key, log)| (key.into(), log.folder().into())));
         let (mut version, mut latest_ms) = (transaction.first_version(), snapshot.timestamp_ms);
         let metrics = Vec::from_iter(changes.iter().flat_map(|it| &it.metrics).map(|(key, count)| (&**key, *count)));

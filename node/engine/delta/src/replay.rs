@@ -10,7 +10,7 @@ use shoal_types::Result;
 
 use crate::actions::{Actions, CommitInfo, FileAction};
 use crate::kernel::{Kernel, ROOT, kernel_error};
-use crate::log::{LOG_FOLDER, LogAnchor, LogListing};
+use crate::log::{LogAnchor, LogListing};
 use crate::protocol::Protocol;
 use crate::undecided::NewName;
 use crate::{DeltaLog, Snapshot, TableMetadata};
@@ -63,23 +63,6 @@ impl DeltaLog {
             Ok(Actions::parse(&to_json_bytes(rows)?)?)
         })
         .await
-    }
-
-    /// Writes the checkpoint of a version that follows `anchor`, and `_last_checkpoint`.
-    pub(crate) async fn write_checkpoint(&self, version: u64, anchor: &LogAnchor) -> Result<()> {
-        let write =
-            move |kernel: &Kernel| open(kernel, version)?.checkpoint(kernel, None).map(drop).map_err(kernel_error);
-        let listing = self.list_for(version).await?;
-        let own_entry = listing.entries().rfind(|(at, _)| *at == version).map(|(_, file)| LogAnchor::of(file));
-        let written = self.with_kernel(listing.files, write).await;
-        // A cleanup that relies on this checkpoint deletes the anchor, and leaves the version's own entry.
-        if !self.exists(own_entry.as_ref().unwrap_or(anchor)).await? {
-            // The table was dropped meanwhile, and its successor must not inherit these.
-            for name in [&format!("{version:020}.checkpoint.parquet"), "_last_checkpoint"] {
-                self.remove_named(&self.name_of(&format!("{LOG_FOLDER}/{name}"))).await?;
-            }
-        }
-        written
     }
 
     pub(crate) async fn remove_named(&self, name: &str) -> Result<()> {

@@ -145,7 +145,7 @@ impl Trash {
         TrashEntry { trash: self.clone(), folder: format!("{}/{id}", self.folder()), id }
     }
 
-    fn folder(&self) -> String {
+    pub(crate) fn folder(&self) -> String {
         format!("{}{TRASH_FOLDER}", if self.parent.is_empty() { "./" } else { &self.parent })
     }
 }

@@ -61,7 +61,7 @@ pub(crate) struct NewName {
 
 impl NewName {
     pub(crate) fn of(info: &CommitInfo) -> Option<Arc<Self>> {
-        let is_new = info.0.get(AWAITS_DECISION).is_some() || info.operation() == Some("RENAME TABLE");
+        let is_new = info.0.get(AWAITS_DECISION).is_some() || info.operation() == Some(crate::rename::RENAME_OPERATION);
         let id = info.transaction_id().filter(|_| is_new)?.to_owned();
         Some(Arc::new(Self { id, is_decided: AtomicBool::new(false) }))
     }

@@ -9,6 +9,7 @@ use datafusion::common::{Result as DfResult, ScalarValue, internal_err};
 use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use shoal_arrow::cancellation::check_cancelled;
 
 /// The definition of an immutable scalar function.
 #[derive(Debug)]
@@ -97,6 +98,7 @@ impl ScalarUDFImpl for KernelFunction {
     }
 
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> DfResult<FieldRef> {
+        check_cancelled()?;
         Ok(Arc::new(Field::new(self.name(), (self.kernel.gives)(&args), true)))
     }
 

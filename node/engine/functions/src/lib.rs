@@ -50,6 +50,7 @@ mod percentile;
 mod raise;
 mod range_key;
 mod regexp_extract;
+mod regexp_iteration;
 mod regexp_replace;
 mod registry;
 mod row_hash;

@@ -7,6 +7,7 @@ use arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::{DataFusionError, Result as DfResult, plan_err};
 use datafusion::logical_expr::ScalarUDF;
 use regex::Regex;
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_arrow::error::external;
 use shoal_types::Error;
 
@@ -60,6 +61,7 @@ fn extract_all(args: &[ArrayRef], _: &DataType) -> DfResult<ArrayRef> {
                 return Err(external(Error::invalid(what, "0 is the whole match, 1 the first pair of parentheses")));
             }
             for found in regex.captures_iter(text) {
+                check_cancelled()?;
                 lists.values().append_option(found.get(group).map(|part| part.as_str()));
             }
         }

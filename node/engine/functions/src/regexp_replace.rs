@@ -13,6 +13,7 @@ use datafusion::functions::regex;
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature};
 
 use crate::kernel::over_arrays;
+use crate::regexp_iteration::replace_with_flags;
 
 pub(crate) fn regexp_replace() -> Arc<ScalarUDF> {
     Arc::new(ScalarUDF::from(RegexpReplace { plain: regex::regexp_replace() }))
@@ -44,7 +45,10 @@ impl ScalarUDFImpl for RegexpReplace {
         if let Some(replacement) = args.args.get_mut(2) {
             *replacement = over_arrays(std::slice::from_ref(replacement), |texts| translate_all(&texts[0]))?;
         }
-        self.plain.invoke_with_args(args)
+        match args.args.len() {
+            4 => over_arrays(&args.args, |arrays| Ok(cast(&replace_with_flags(arrays)?, args.return_type())?)),
+            _ => self.plain.invoke_with_args(args),
+        }
     }
 }
 

@@ -11,8 +11,9 @@ use crate::{
     arrow_cast, at_time_zone, avg, coalesce, common_type_planner, date_diff, date_part, date_trunc, decimal_divide,
     decimal_floats, decimal_literals, flat_key, format, in_zone, intervals, key_hash, length, min_max, narrow_sum,
     normalize, number_tools, only_value, opaque, patterns, percentile, raise, range_key, regexp_extract,
-    regexp_replace, row_hash, shared_operand, signed_counts, size_limit, sliding, string_split, sum, text_tools,
-    time_arithmetic, time_bucket, time_format, timestamp_casts, type_of, wide_decimals, window_bounds, zoned_series,
+    regexp_iteration, regexp_replace, row_hash, shared_operand, signed_counts, size_limit, sliding, string_split, sum,
+    text_tools, time_arithmetic, time_bucket, time_format, timestamp_casts, type_of, wide_decimals, window_bounds,
+    zoned_series,
 };
 
 /// Registers Shoal's functions, for both planning and execution.
@@ -51,6 +52,8 @@ pub fn register(state: &mut SessionState) {
         normalize::normalize(),
         normalize::normalize_nan(),
         regexp_replace::regexp_replace(),
+        regexp_iteration::regexp_count(),
+        regexp_iteration::regexp_instr(),
         type_of::type_names(),
         format::format(),
         format::printf(),

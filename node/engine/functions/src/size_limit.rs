@@ -16,15 +16,17 @@ mod matching;
 mod measure;
 mod work;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use arrow::array::ArrayRef;
 use arrow::compute::concat;
 use arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result as DfResult, ScalarValue};
+use datafusion::execution::SessionStateDefaults;
 use datafusion::execution::registry::FunctionRegistry;
 use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::interval_arithmetic::Interval;
 use datafusion::logical_expr::preimage::PreimageResult;
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
@@ -53,6 +55,10 @@ const FOLDED_BYTES_MAX: f64 = (4 << 20) as f64;
 
 /// So many constant calls within each other may be folded unchecked, although each may double its argument.
 const UNCHECKED_DEPTH: usize = 5;
+
+/// A call above this many levels of calls checks for cancellation when it is asked for its type. DataFusion's passes
+/// take time in the cube of the depth, and have no check of their own.
+const UNCANCELLABLE_DEPTH: usize = 32;
 
 /// Replaces the functions that multiply their arguments, or take more than linear time, by limited ones. Their calls
 /// may be folded during planning.
@@ -126,14 +132,14 @@ pub fn with_size_limit(expr: Expr, limited: &SessionState) -> Transformed<Expr> 
     }
 }
 
-/// Limits a call over deeply nested constants, or a costly match of constants, before planning folds it.
+/// Limits a call over deeply nested constants, or a costly match of constants, before planning folds it. A very deep
+/// call is limited too, which lets its planning be cancelled.
 pub fn with_folding_limit(expr: Expr) -> Transformed<Expr> {
     match expr {
         Expr::ScalarFunction(mut call)
             if !call.func.inner().is::<SizeLimited>()
                 && call.func.signature().volatility == Volatility::Immutable
-                && call.args.iter().any(|arg| has_nested_calls(arg, UNCHECKED_DEPTH))
-                && !call.args.iter().any(Expr::any_column_refs) =>
+                && is_deep(&call) =>
         {
             call.func = Arc::new(SizeLimited::function(call.func, Growth::Linear));
             Transformed::yes(Expr::ScalarFunction(call))
@@ -144,6 +150,15 @@ pub fn with_folding_limit(expr: Expr) -> Transformed<Expr> {
         }
         other => Transformed::no(other),
     }
+}
+
+fn is_deep(call: &ScalarFunction) -> bool {
+    // Rules and codecs know other functions by their types.
+    static PLAIN: LazyLock<Vec<Arc<ScalarUDF>>> = LazyLock::new(SessionStateDefaults::default_scalar_functions);
+    let nests = |depth| call.args.iter().any(|arg| has_nested_calls(arg, depth));
+    nests(UNCHECKED_DEPTH)
+        && (!call.args.iter().any(Expr::any_column_refs)
+            || nests(UNCANCELLABLE_DEPTH) && call.name() != "get_field" && PLAIN.contains(&call.func))
 }
 
 fn has_nested_calls(expr: &Expr, depth: usize) -> bool {
@@ -322,6 +337,7 @@ impl ScalarUDFImpl for SizeLimited {
     }
 
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> DfResult<FieldRef> {
+        check_cancelled()?;
         self.plain.return_field_from_args(args)
     }
 

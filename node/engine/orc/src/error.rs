@@ -11,6 +11,8 @@ pub enum OrcError {
     Damaged(String),
     #[error("ORC files with {0} are not read")]
     Unsupported(String),
+    #[error("the type of a column nests more than {} levels deep", shoal_types::limits::TYPE_DEPTH_MAX)]
+    TooDeep,
     #[error("{what} would take more than {} MiB", bytes_max >> 20)]
     TooLarge { what: &'static str, bytes_max: usize },
 }

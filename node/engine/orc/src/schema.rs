@@ -60,7 +60,7 @@ impl ColumnType {
     fn at(id: usize, depth: usize, types: &[Type], has_instants: bool) -> Result<Self> {
         // The root is the struct of all columns.
         if depth > TYPE_DEPTH_MAX + 1 {
-            return Err(OrcError::Unsupported(format!("types that nest more than {TYPE_DEPTH_MAX} levels deep")));
+            return Err(OrcError::TooDeep);
         }
         let stored = types.get(id).ok_or_else(|| damaged("a type is missing"))?;
         let (mut children, mut end) = (Vec::new(), id + 1);

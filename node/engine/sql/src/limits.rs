@@ -121,6 +121,16 @@ struct QuerySize {
 }
 
 #[derive(Default)]
+struct OpenSelect {
+    /// The depth of the expression of which it is a subquery.
+    outer_depth: usize,
+    /// The depth of its own expressions.
+    own_depth: usize,
+    /// The merged depth of what it reads.
+    read_depth: usize,
+}
+
+#[derive(Default)]
 struct SizeMeter {
     size: QuerySize,
     expression_depth: usize,
@@ -128,8 +138,7 @@ struct SizeMeter {
     literal_depths: Vec<usize>,
     /// The depth within each open query, SELECT and table.
     depths: Vec<usize>,
-    /// For each open SELECT, the depth of its own expressions and the merged depth of what it reads.
-    selects: Vec<(usize, usize)>,
+    selects: Vec<OpenSelect>,
     /// The CTEs in scope, innermost last.
     ctes: Vec<(String, QuerySize)>,
     /// The WITH of each open query. It is measured first, and then set aside so that the walk skips it.
@@ -167,7 +176,7 @@ impl SizeMeter {
 
     /// Notes that the innermost SELECT reads a query of this merged depth.
     fn read(&mut self, merged_depth: usize) -> Result<()> {
-        let deepest = self.selects.last_mut().map_or(&mut self.size.merged_depth, |(_, read)| read);
+        let deepest = self.selects.last_mut().map_or(&mut self.size.merged_depth, |select| &mut select.read_depth);
         *deepest = merged_depth.max(*deepest);
         if merged_depth > MERGED_DEPTH_MAX {
             let what =
@@ -202,8 +211,8 @@ impl SizeMeter {
         self.size.expressions += 1;
         self.size.connectives +=
             usize::from(matches!(expr, Expr::BinaryOp { op: BinaryOperator::And | BinaryOperator::Or, .. }));
-        if let Some((own, _)) = self.selects.last_mut() {
-            *own = self.expression_depth.max(*own);
+        if let Some(select) = self.selects.last_mut() {
+            select.own_depth = select.own_depth.max(self.expression_depth - select.outer_depth);
         }
         if self.expression_depth > EXPRESSION_DEPTH_MAX {
             return Err(too_deep());
@@ -236,13 +245,13 @@ impl VisitorMut for SizeMeter {
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
         flow(check_columns("a SELECT", select.projection.len()))?;
         let tables: usize = select.from.iter().map(|from| 1 + from.joins.len()).sum();
-        self.selects.push((0, 0));
+        self.selects.push(OpenSelect { outer_depth: self.expression_depth, ..OpenSelect::default() });
         flow(self.enter(QuerySize { depth: tables.saturating_sub(1), selects: 1, ..QuerySize::default() }))
     }
 
     fn post_visit_select(&mut self, _: &mut Select) -> ControlFlow<Error> {
-        let (own, read) = self.selects.pop().unwrap_or_default();
-        flow(self.read(own + read))?;
+        let select = self.selects.pop().unwrap_or_default();
+        flow(self.read(select.own_depth + select.read_depth))?;
         self.leave()
     }
 

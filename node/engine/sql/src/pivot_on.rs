@@ -32,19 +32,24 @@ const VALUES_MAX: usize = 1_000;
 /// The most such statements within one query. Each costs a pass over the tokens.
 const PIVOTS_MAX: usize = 16;
 
+/// The most times that the word PIVOT occurs within one of them. It bounds the searches that pass each token.
+const INNER_WORDS_MAX: usize = 64;
+
 /// Rewrites each `PIVOT … ON` as a query of the standard form.
 pub(crate) fn complete_pivots(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     if !tokens.iter().any(|it| is_word(&it.token, "PIVOT")) {
         return tokens;
     }
     tokens.retain(|it| !matches!(it.token, Token::Whitespace(_)));
+    let mut unsearched = tokens.len();
     for _ in 0..PIVOTS_MAX {
         let Some((start, (end, standard))) =
-            (0..tokens.len()).rev().find_map(|at| Some((at, standard_form(&tokens, at)?)))
+            (0..unsearched).rev().find_map(|at| Some((at, standard_form(&tokens, at)?)))
         else {
             break;
         };
         tokens.splice(start..end, standard);
+        unsearched = start;
     }
     tokens
 }
@@ -58,7 +63,13 @@ fn standard_form(tokens: &[TokenWithSpan], start: usize) -> Option<(usize, Vec<T
     }
     // The table, then what follows ON, IN, USING and GROUP BY.
     let (mut parts, mut part, mut depth, mut end) = (<[Vec<TokenWithSpan>; 5]>::default(), 0, 0, start + 1);
+    let mut inner_words = 0;
     while let Some(next) = tokens.get(end) {
+        inner_words += usize::from(is_word(&next.token, "PIVOT"));
+        // `JOIN t PIVOT (… FOR …) p ON …` is the standard form.
+        if inner_words > INNER_WORDS_MAX || part == 0 && is_word(&next.token, "FOR") {
+            return None;
+        }
         let is_one_of = |words: &[&str]| words.iter().position(|word| depth == 0 && is_word(&next.token, word));
         let is_end = depth == 0 && matches!(next.token, Token::RParen | Token::SemiColon | Token::EOF);
         match is_one_of(&["ON", "IN", "USING", "GROUP"]) {
@@ -73,8 +84,7 @@ fn standard_form(tokens: &[TokenWithSpan], start: usize) -> Option<(usize, Vec<T
         end += 1;
     }
     let [table, by, values, aggregates, groups] = parts;
-    // `JOIN t PIVOT (…) p ON …` is the standard form too.
-    if table.is_empty() || by.is_empty() || table.iter().any(|it| is_word(&it.token, "FOR")) {
+    if table.is_empty() || by.is_empty() {
         return None;
     }
     let words = |text: &str| {

@@ -47,10 +47,10 @@ impl Compute for Engine {
                 plan_script(&worker.planner, &source, task_memory_bytes, &planning).await
             });
         }
-        let is_commit = is_commit(&source);
+        let (is_commit, text_bytes) = (is_commit(&source), source.bytes.len());
         let plan = async move { plan_source(&worker.planner, source, task_memory_bytes, &planning).await }.boxed();
         if !is_commit {
-            return self.spawn_planning(plan);
+            return self.spawn_statement(text_bytes, plan);
         }
         // A commit that has begun goes on if its job is cancelled, since it may have taken some of its steps.
         self.spawn(async {
@@ -64,8 +64,9 @@ impl Compute for Engine {
         detail: DescriptionDetail,
         planning: Arc<dyn Planning>,
     ) -> BoxFuture<'static, Result<SourceDescription>> {
-        let worker = Arc::clone(&self.worker);
-        self.spawn_planning(async move { worker.planner.describe_source(&source, detail, &planning).await })
+        let (worker, text_bytes) = (Arc::clone(&self.worker), source.bytes.len());
+        let describe = async move { worker.planner.describe_source(&source, detail, &planning).await };
+        self.spawn_statement(text_bytes, describe.boxed())
     }
 
     fn answer(
@@ -161,7 +162,7 @@ impl Compute for Engine {
     }
 
     fn tables(&self, sql: String) -> BoxFuture<'static, Result<Vec<String>>> {
-        self.spawn_planning(async move { Ok(tables_of(&sql)) })
+        self.spawn_statement(sql.len(), async move { Ok(tables_of(&sql)) }.boxed())
     }
 
     fn learn(&self, query: &Query, failure: &Error) -> bool {

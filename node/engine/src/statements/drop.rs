@@ -47,7 +47,11 @@ pub(super) async fn plan_released(
         let log = catalog.log(&name.folder)?;
         // A repeated purge must not go on to the earlier tables of the name.
         let purges = retain_ms == Some(0) && (!request.is_repeated() || log.is_half_dropped().await?);
-        if purges && log.purge_dropped().await? || log.finish_drop().await? == Some(DropEnd::Dropped) {
+        let has_dropped = purges && log.purge_dropped().await? || log.finish_drop().await? == Some(DropEnd::Dropped);
+        if retain_ms == Some(0) {
+            log.purge_deleted_files().await?;
+        }
+        if has_dropped {
             return without_count(request);
         }
         catalog.forget(&name.folder);
@@ -96,7 +100,9 @@ pub(super) fn own_retention_ms(table: &CatalogTable, name: &TableName) -> Result
 pub(super) async fn drop_table(catalog: &Catalog<'_>, table: &CatalogTable, id: &str, retain_ms: u64) -> Result<()> {
     let CatalogTable { log, snapshot } = table;
     if retain_ms == 0 {
+        log.purge_former_names().await?;
         log.drop_table(snapshot, id).await?;
+        log.purge_deleted_files().await.map_err(Error::after_write)?;
     } else {
         log.drop_to_trash(snapshot, id, retain_ms).await?;
         remind_of_purge(catalog, log.folder(), retain_ms).await;

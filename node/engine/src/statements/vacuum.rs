@@ -61,6 +61,7 @@ pub(super) async fn purge(request: &StatementRequest<'_>) -> Result<JobPlan> {
     let CatalogTable { log, snapshot } = request.catalog.table(request.name).await?;
     snapshot.check_writable(false)?;
     log.check_purgeable(&snapshot)?;
+    log.purge_former_names().await?;
     let files = log.unreferenced_files(&snapshot, 0, wall_clock::expiry_ms()).await?;
     // Some may belong to writes under way. A change of metadata conflicts with all of those, so none commits without
     // its files. It must follow this listing, so it does not share an id with an earlier plan of the statement.

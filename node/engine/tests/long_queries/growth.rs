@@ -159,6 +159,11 @@ async fn nested_queries_grow_linearly() {
     }
 }
 
+#[tokio::test]
+async fn subqueries_in_expressions_count_their_own_levels_only() {
+    assert_eq!(mesh().lines(&format!("SELECT {}", nested("(SELECT @)", 100, "1"))).await, ["1"]);
+}
+
 /// Counts how often its type is asked for.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Probe(Signature);
@@ -263,6 +268,7 @@ async fn what_is_exponential_by_definition_is_refused_with_its_cause() {
         (format!("SELECT {} FROM t", nested("((@, y) < (true, 1))", 30, "true")), "levels deep"),
         (format!("SELECT {} FROM t", nested("(x, y) IN (SELECT x, y FROM t WHERE @)", 30, "true")), "levels deep"),
         (format!("FROM t WHERE {}", nested("x >= ALL (SELECT x FROM t WHERE @)", 30, "true")), "levels deep"),
+        (format!("FROM t{}", " PIVOT (sum(x) FOR y IN (1))".repeat(5_000)), "levels"),
         (nested(recursive, 30, "FROM t"), "levels deep"),
         (format!("SELECT {}", nested("(SELECT sem(@) FROM t)", 30, "x")), "subqueries"),
     ] {

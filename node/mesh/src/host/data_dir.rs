@@ -53,6 +53,20 @@ impl DataDir<'_> {
         self.identity_file().exists()
     }
 
+    /// Fails if the directory has chunks, but none of the files with their names. A new mesh would delete the chunks.
+    pub fn require_registers(self) -> Result<()> {
+        let entries = |path: &Path| fs::read_dir(path).into_iter().flatten().flatten();
+        let has_registers = entries(self.0).any(|it| it.file_name().to_string_lossy().starts_with("registers."));
+        if has_registers || entries(&self.0.join("chunks")).all(|folder| entries(&folder.path()).next().is_none()) {
+            return Ok(());
+        }
+        Err(Error::invalid(
+            format!("'{}' is damaged: it has chunks, but the files registers.* are missing", self.0.display()),
+            "put those files back, or join the mesh again with shoal up --invite. A mesh of one needs a backup: \
+             shoal restore. To start an empty mesh, which deletes the chunks: shoal up --new",
+        ))
+    }
+
     pub(super) fn identity_file(self) -> PathBuf {
         self.0.join("identity")
     }

@@ -24,6 +24,7 @@ use shoal_host::{
     DiskOptions, LocalPrograms, Network, Parts, RunningPeer, cores, end_programs, end_with_parent, engine_config,
     host_name, leave_session, memory_bytes, open_disk, slots, this_machine,
 };
+use shoal_mesh::host::data_dir::DataDir;
 use shoal_mesh::host::{PeerStore, listening_addresses, wait_until_joined};
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{Peer, StopReason, ready_layout, remembered_layout, remembered_name, remembered_secrets};
@@ -101,6 +102,9 @@ impl UpArgs {
             say("warning: nothing is synced to disk: a power cut takes what was acknowledged");
         }
         let disk = open_disk(home.dir(), DiskOptions { synced: !self.unsynced, direct: self.direct_io })?;
+        if join.is_empty() && !self.new && !self.guest {
+            DataDir(home.dir()).require_registers()?;
+        }
         // Read first: the given file may be the directory's own, which opening the store would restore.
         let given_secret = self.given_secret(invite.as_ref())?;
         let mut own = PeerStore::open(home.dir(), disk, memory, !join.is_empty())?;

@@ -156,6 +156,7 @@ impl ScalarUDFImpl for TypedKernel {
     }
 
     fn return_field_from_args(&self, arguments: ReturnFieldArgs<'_>) -> Result<FieldRef> {
+        check_cancelled()?;
         let is_nullable = match self.nulls {
             Nullability::Anywhere | Nullability::AtLeastOfArguments => true,
             Nullability::OfArguments => arguments.arg_fields.iter().any(|field| field.is_nullable()),

@@ -242,3 +242,18 @@ async fn a_purge_leaves_one_version_and_no_trace_of_a_removed_file() {
     assert_eq!(table.append("new").await, 3);
     assert_eq!(table.paths().await.len(), 2);
 }
+
+#[tokio::test]
+async fn a_table_with_a_constraint_gets_checkpoints_with_its_recent_removals() {
+    let table = Table::with_files(&["kept", "gone"]).await;
+    let mut metadata = table.latest().await.metadata.clone();
+    metadata.properties.insert("delta.constraints.always".into(), "1 = 1".into());
+    let delete = Transaction { metadata: Some(metadata), ..table.begin("delete", ReadsTable, &["gone"]).await };
+    let version = table.commit(&delete, &[]).await.unwrap();
+    table.log.write_checkpoint(version, &table.latest().await.anchor).await.unwrap();
+    table.log.remove_named(&table.log.entry_name(0)).await.unwrap();
+
+    assert_eq!(table.paths().await, ["kept"]);
+    let mentioned = table.log.mentioned_files(&table.log.list().await.unwrap(), version).await.unwrap();
+    assert!(mentioned.len() == 2 && mentioned.contains_key("gone"));
+}

@@ -251,7 +251,10 @@ impl<'t> JsonParser<'t> {
 
     fn skip_at(&mut self, peek: JsonType, depth: usize) -> Result<()> {
         if depth > JSON_DEPTH_MAX {
-            return self.expected("fewer values within each other");
+            return Err(JsonReadError::Syntax {
+                what: format!("it nests more than {JSON_DEPTH_MAX} levels deep"),
+                at: self.at,
+            });
         }
         match peek {
             JsonType::Null => self.null()?,

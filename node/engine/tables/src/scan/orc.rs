@@ -104,6 +104,7 @@ fn unreadable(snapshot: &FileSnapshot, error: &OrcError) -> Error {
         OrcError::TooLarge { .. } => {
             allowance::hint("select fewer columns, or write the file with a lower orc.stripe.size", STRIPE_BYTES_MAX)
         }
+        OrcError::TooDeep => "flatten that column with the program that wrote the file".into(),
         _ => "convert it to Parquet with the program that wrote it".into(),
     };
     Error::BadData { object: snapshot.name.clone(), what: error.to_string(), hint }

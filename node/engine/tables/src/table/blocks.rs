@@ -85,7 +85,13 @@ async fn file(snapshot: &Arc<FileSnapshot>, reader: RecordFormat, store: &Arc<Sn
             RecordFormat::Arrow => arrow_schema(&head[arrow_start(&head)..]),
             _ => avro(&head),
         };
-        match found.map_err(|error| bad(snapshot, error.to_string(), "it does not look like what its name says"))? {
+        match found.map_err(|error| {
+            bad(
+                snapshot,
+                error.to_string(),
+                "check that the file has the format of its name; recursive and very deep schemas are not read",
+            )
+        })? {
             Some(schema) => {
                 let (start, end) = match head.starts_with(ARROW) && compression == Compression::None {
                     true => (arrow_start(&head) as u64, footer(snapshot, store).await?),

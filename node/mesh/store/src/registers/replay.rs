@@ -89,8 +89,9 @@ pub(crate) fn check_torn_end(
     }
     if has_other_voters()? {
         return Err(damaged(&LOG_FILES.join(" or "), "the last record of the log is lost").with_hint(
-            "check the disk; then delete the file 'identity' in the data directory and start again, to join as a new \
-             member. The others hold what it held",
+            "check the disk, and wait until 'shoal status' at another member shows no other member as dead; then \
+             delete the file 'identity' in the data directory and start again, to join as a new member. The others \
+             hold what it held",
         ));
     }
     tracing::warn!("the last record of the registers' log was damaged, and was dropped as a torn write");
