@@ -65,7 +65,8 @@ def peer(owner: Shoal, name: str, *options: str) -> Iterator[Peer]:
     folder.mkdir(exist_ok=True)
     command = [owner.binary, "up", "--dir", str(folder / "data"), "--name", name, "--no-mdns"]
     command += [] if "--zone" in options else ["--zone", name]
-    command += ["--gateway", gateway, "--slots", "2", "--memory", "2GiB", *options]
+    command += ["--gateway", gateway, "--slots", "2", *options]
+    command += [] if "--memory" in options else ["--memory", "2GiB"]
     variables = owner.given(SHOAL_SECRET="the secret of a mesh under test").variables
     with (folder / "output").open("w") as out:
         process = subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=out, stderr=out)

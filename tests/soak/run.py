@@ -185,10 +185,15 @@ def is_level(samples: list[tuple[float, list[float]]], peer: int, seconds: float
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--minutes", type=float, default=60, help="the duration (default: %(default)s)")
-    parser.add_argument("--rate", type=float, default=2.5, help="operations per second at most (default: %(default)s)")
+    parser.add_argument("--rate", type=float, default=4, help="operations per second at most (default: %(default)s)")
+    # Larger peers have caches that take more than half an hour to fill.
+    parser.add_argument("--memory", default="512MiB", help="the memory of each peer (default: %(default)s)")
     arguments = parser.parse_args()
     # The harness would turn the cache of answers off.
-    with tempfile.TemporaryDirectory() as home, peers(Shoal(Path(home), {"SHOAL_ANSWER_CACHE": ""}), 3) as mesh:
+    with (
+        tempfile.TemporaryDirectory() as home,
+        peers(Shoal(Path(home), {"SHOAL_ANSWER_CACHE": ""}), 3, "--memory", arguments.memory) as mesh,
+    ):
         is_good = soak(mesh, 60 * arguments.minutes, arguments.rate)
     sys.exit(0 if is_good else 1)
 

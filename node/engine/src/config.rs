@@ -36,6 +36,8 @@ pub struct EngineConfig {
     /// The size of the cache of decoded Parquet columns, in bytes. An eighth of the machine's memory is a good
     /// value.
     pub column_cache_bytes: u64,
+    /// The size of the cache of plans, in bytes.
+    pub plan_cache_bytes: u64,
     /// The number of decoded fragments that are cached for later tasks of their stages. A fragment takes some tens
     /// of KiB.
     pub fragment_cache_entries: usize,
@@ -50,6 +52,7 @@ impl EngineConfig {
     pub const SHUFFLE_BYTES_TARGET: u64 = 64 << 20;
     pub const FOOTER_CACHE_BYTES: usize = 64 << 20;
     pub const COLUMN_CACHE_BYTES: u64 = 256 << 20;
+    pub const PLAN_CACHE_BYTES: u64 = 32 << 20;
     pub const FRAGMENT_CACHE_ENTRIES: usize = 128;
 
     /// Returns the defaults, with `threads` threads and spill files under `spill_dir`.
@@ -64,6 +67,7 @@ impl EngineConfig {
             shuffle_bytes_target: Self::SHUFFLE_BYTES_TARGET,
             footer_cache_bytes: Self::FOOTER_CACHE_BYTES,
             column_cache_bytes: Self::COLUMN_CACHE_BYTES,
+            plan_cache_bytes: Self::PLAN_CACHE_BYTES,
             fragment_cache_entries: Self::FRAGMENT_CACHE_ENTRIES,
             programs: None,
         }

@@ -118,6 +118,7 @@ impl Engine {
         let columns = Arc::new(ColumnCache::new(config.column_cache_bytes));
         let budget = Arc::new(MemoryBudget::new(peer, config.working_memory_bytes, Arc::clone(&columns)));
         let planner = Planner {
+            plans: PlanCache::new(config.plan_cache_bytes),
             key_indexes: crate::live::KeyIndexCache::new(config.column_cache_bytes / 2),
             config,
             footers,
@@ -126,7 +127,6 @@ impl Engine {
             corrections: SchemaCorrections::default(),
             oversized_broadcasts: Default::default(),
             parsed_queries: Default::default(),
-            plans: PlanCache::default(),
             answers: Default::default(),
             delta_snapshots: Default::default(),
             relation_details: Default::default(),

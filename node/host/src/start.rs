@@ -92,6 +92,7 @@ pub fn engine_config(threads: usize, spill_dir: impl Into<PathBuf>, memory_bytes
     let shares = MemoryShares::of(memory_bytes);
     EngineConfig {
         column_cache_bytes: shares.columns,
+        plan_cache_bytes: shares.plans,
         exchange_memory_bytes: shares.exchange,
         working_memory_bytes: shares.working,
         footer_cache_bytes: EngineConfig::FOOTER_CACHE_BYTES.max((memory_bytes / FOOTER_SHARE) as usize),

@@ -11,9 +11,6 @@ use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_tables::table::MeshTable;
 use shoal_types::{ChunkId, FragmentId, JobPlan, StagePlan};
 
-/// The cache holds at most this many bytes of plans.
-const BYTES_MAX: u64 = 32 << 20;
-
 /// What a stage takes beside its fragment and chunks: its allocations, and its share of the entry.
 const STAGE_BYTES: usize = 1 << 10;
 
@@ -33,16 +30,14 @@ impl Weighter<FragmentId, JobPlan> for PlanWeighter {
     }
 }
 
-impl Default for PlanCache {
-    fn default() -> Self {
-        let options = OptionsBuilder::new().shards(1).weight_capacity(BYTES_MAX).build().ok();
+impl PlanCache {
+    pub(crate) fn new(bytes_max: u64) -> Self {
+        let options = OptionsBuilder::new().shards(1).weight_capacity(bytes_max).build().ok();
         let cache =
             |options| Cache::with_options(options, PlanWeighter, DefaultHashBuilder::default(), Default::default());
         Self(options.map(cache))
     }
-}
 
-impl PlanCache {
     pub(super) fn get(&self, key: FragmentId) -> Option<JobPlan> {
         self.0.as_ref()?.get(&key)
     }

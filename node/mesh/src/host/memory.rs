@@ -41,6 +41,12 @@ pub struct MemoryShares {
     pub answers: u64,
     /// All that clients hold: connections, requests, downloads, unread answers and sessions. It is counted like uploads.
     pub clients: u64,
+    /// Cached plans of queries.
+    pub plans: u64,
+    /// Cached pages of the registers' database.
+    pub register_pages: u64,
+    /// The length at which a log of the registers is moved to their database. Its rows are in memory until then.
+    pub register_log: u64,
 }
 
 impl MemoryShares {
@@ -56,6 +62,9 @@ impl MemoryShares {
             uploads: (bytes / 8).clamp(128 * MIB, 4096 * MIB),
             answers: (bytes / 128).min(1024 * MIB),
             clients: (bytes / 4).max(256 * MIB),
+            plans: (bytes / 256).clamp(2 * MIB, 32 * MIB),
+            register_pages: (bytes / 128).clamp(4 * MIB, 32 * MIB),
+            register_log: (bytes / 256).clamp(2 * MIB, 8 * MIB),
         }
     }
 

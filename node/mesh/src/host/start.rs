@@ -157,8 +157,14 @@ pub fn open_disk(dir: &Path, writing: DiskOptions) -> Result<Arc<dyn Disk>> {
 /// Opens a peer's store on its disk. Chunks that queries read are kept in a
 /// share of the peer's memory.
 pub fn open_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: u64) -> Result<Arc<dyn Store>> {
-    let cache_bytes = MemoryShares::of(memory_bytes).own_chunks;
-    let config = StoreConfig { cache_bytes, has_ballast: true, ..StoreConfig::new(peer, OsRng::key()?) };
+    let shares = MemoryShares::of(memory_bytes);
+    let config = StoreConfig {
+        cache_bytes: shares.own_chunks,
+        register_cache_bytes: shares.register_pages,
+        register_log_bytes: shares.register_log,
+        has_ballast: true,
+        ..StoreConfig::new(peer, OsRng::key()?)
+    };
     let store = LocalStore::open(disk, config)?;
     store.check_torn_end(|| {
         Ok(remembered_layout(&store)?.is_some_and(|layout| layout.involves(peer) && layout.everyone().len() > 1))
