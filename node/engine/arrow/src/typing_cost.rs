@@ -8,7 +8,7 @@
 //! plainly be NULL. Syntax trees and plans get barriers by this one estimate.
 
 /// An expression whose parts are visited more often gets a barrier.
-const VISITS_MAX: u32 = 256;
+const VISITS_MAX: u32 = 32;
 
 /// The visits of the part of an expression that gets the most.
 #[derive(Debug, Clone, Copy)]

@@ -5,8 +5,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arrow::datatypes::DataType;
 use datafusion::common::Result as DfResult;
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::execution::FunctionRegistry;
-use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+use futures::executor::block_on;
+use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_engine::internals::planning_state;
 
 use super::joined;
@@ -42,7 +47,6 @@ const BRANCHING: &[&str] = &[
     "coalesce(y, abs(@))",
     "nvl2(y, abs(@), x)",
     "if(@ > 1, y, x)",
-    "list_transform([1], e -> e + @)[1]",
 ];
 const PLAIN: &[&str] = &[
     "@ + y",
@@ -90,17 +94,43 @@ fn plan_bytes(answer: &Answer) -> usize {
     answer.plan.stages.iter().map(|stage| stage.fragment.len()).sum()
 }
 
+/// Plans a query without tables, and returns the number of expression nodes in its optimized plan.
+///
+/// A job would not show that size: one with a deep expression carries only its statement.
+fn optimized_nodes(sql: &str) -> usize {
+    let plan = async || {
+        let mut state = planning_state(Arc::default());
+        state.register_udf(Arc::new(ScalarUDF::from(Probe(Signature::any(1, Volatility::Immutable))))).unwrap();
+        let mut statement = shoal_sql::parse(sql).unwrap().statement;
+        shoal_sql::desugar(&mut statement).unwrap();
+        shoal_sql::bind_names(&mut statement, &Default::default(), &|_| false).unwrap();
+        let plan = shoal_optimizer::analyze(state.statement_to_plan(statement).await.unwrap()).unwrap();
+        let plan = state.optimize(&plan).unwrap();
+        state.query_planner().create_physical_plan(&plan, &state).await.unwrap();
+        let mut nodes = 0;
+        let mut count = |_: &Expr| {
+            nodes += 1;
+            Ok(TreeNodeRecursion::Continue)
+        };
+        plan.dyn_apply_with_subqueries(|node| node.dyn_apply_expressions(|expr| expr.apply(&mut count))).unwrap();
+        nodes
+    };
+    let thread = std::thread::Builder::new().stack_size(shoal_sql::STACK_BYTES);
+    std::thread::scope(|scope| thread.spawn_scoped(scope, || block_on(plan())).unwrap().join().unwrap())
+}
+
 /// Also compares the rows with those of one step at a time.
 async fn check_expressions(forms: &[&str]) {
+    const ROWS: &str = "SELECT nullif(value, 0) AS x, nullif(value, 1) AS y FROM range(3)";
     let mesh = mesh();
     for form in forms {
-        let query = |depth| format!("SELECT x, {} AS v FROM t", nested(form, depth, "x"));
-        let (small, large) = (answer(&mesh, &query(DEPTH)).await, answer(&mesh, &query(2 * DEPTH)).await);
-        assert!(!large.is_whole(), "{form}");
-        assert!(plan_bytes(&large) <= 3 * plan_bytes(&small), "{form}: {}, {}", plan_bytes(&small), plan_bytes(&large));
+        let nodes = |depth| optimized_nodes(&format!("SELECT {} FROM ({ROWS}) AS t", nested(form, depth, "x")));
+        let (small, large) = (nodes(DEPTH), nodes(2 * DEPTH));
+        assert!(large <= 3 * small, "{form}: {small}, {large}");
+        let whole = answer(&mesh, &format!("SELECT x, {} AS v FROM t", nested(form, DEPTH, "x"))).await;
         let step = format!("SELECT x, y, {} AS v FROM (#) AS step", form.replace('@', "v")).replace('#', "@");
         let steps = format!("SELECT x, v FROM ({})", nested(&step, DEPTH, "SELECT x, y, x AS v FROM t"));
-        assert_eq!(small.lines(), answer(&mesh, &steps).await.lines(), "{form}");
+        assert_eq!(whole.lines(), answer(&mesh, &steps).await.lines(), "{form}");
     }
 }
 
@@ -189,15 +219,9 @@ impl ScalarUDFImpl for Probe {
     }
 }
 
-async fn typings(sql: &str) -> usize {
-    let mut state = planning_state(Arc::default());
-    state.register_udf(Arc::new(ScalarUDF::from(Probe(Signature::any(1, Volatility::Immutable))))).unwrap();
-    let mut statement = shoal_sql::parse(sql).unwrap().statement;
-    shoal_sql::desugar(&mut statement).unwrap();
-    shoal_sql::bind_names(&mut statement, &Default::default(), &|_| false).unwrap();
+fn typings(sql: &str) -> usize {
     TYPINGS.store(0, Ordering::Relaxed);
-    let plan = shoal_optimizer::analyze(state.statement_to_plan(statement).await.unwrap()).unwrap();
-    state.create_physical_plan(&plan).await.unwrap();
+    optimized_nodes(sql);
     TYPINGS.load(Ordering::Relaxed)
 }
 
@@ -205,17 +229,13 @@ async fn typings(sql: &str) -> usize {
 #[test]
 fn finding_types_does_not_double_with_each_level() {
     const ROWS: &str = "SELECT probe(value) AS v, value AS x, nullif(value, 1) AS y FROM range(3)";
-    let check = || {
-        let typings = |sql: String| futures::executor::block_on(typings(&sql));
-        for form in BRANCHING {
-            let of = |depth| typings(format!("SELECT {} FROM ({ROWS}) AS t", nested(form, depth, "probe(x)")));
-            let (small, large) = (of(DEPTH), of(2 * DEPTH));
-            assert!(large <= 5 * small, "{form}: {small}, {large}");
-        }
-        let merged = |depth| typings(nested("SELECT CASE WHEN y > 0 THEN abs(v) END AS v, y FROM (@)", depth, ROWS));
-        assert!(merged(2 * DEPTH) <= 5 * merged(DEPTH));
-    };
-    std::thread::Builder::new().stack_size(shoal_sql::STACK_BYTES).spawn(check).unwrap().join().unwrap();
+    for form in BRANCHING {
+        let of = |depth| typings(&format!("SELECT {} FROM ({ROWS}) AS t", nested(form, depth, "probe(x)")));
+        let (small, large) = (of(DEPTH), of(2 * DEPTH));
+        assert!(large <= 5 * small, "{form}: {small}, {large}");
+    }
+    let merged = |depth| typings(&nested("SELECT CASE WHEN y > 0 THEN abs(v) END AS v, y FROM (@)", depth, ROWS));
+    assert!(merged(2 * DEPTH) <= 5 * merged(DEPTH));
 }
 
 #[tokio::test]
@@ -269,6 +289,7 @@ async fn what_is_exponential_by_definition_is_refused_with_its_cause() {
         (format!("SELECT {} FROM t", nested("(x, y) IN (SELECT x, y FROM t WHERE @)", 30, "true")), "levels deep"),
         (format!("FROM t WHERE {}", nested("x >= ALL (SELECT x FROM t WHERE @)", 30, "true")), "levels deep"),
         (format!("FROM t{}", " PIVOT (sum(x) FOR y IN (1))".repeat(5_000)), "levels"),
+        (format!("SELECT {} FROM t", nested("list_transform([1], e -> e + @)[1]", 24, "x")), "lambdas nest"),
         (nested(recursive, 30, "FROM t"), "levels deep"),
         (format!("SELECT {}", nested("(SELECT sem(@) FROM t)", 30, "x")), "subqueries"),
     ] {

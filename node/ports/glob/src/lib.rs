@@ -21,7 +21,8 @@ impl Glob {
     /// # Errors
     /// [`Error::Invalid`] if the pattern is malformed, as `a[` is, or too deep or too large.
     pub fn new(pattern: &str) -> Result<Self> {
-        let refusal = |why: &str, hint: &str| Error::invalid(format!("'{pattern:.200}' is not a glob: {why}"), hint);
+        let refusal =
+            |why: &str, hint: &str| Error::invalid(format!("'{pattern:.200}' is not a valid pattern: {why}"), hint);
         if brace_depth(pattern) > GLOB_DEPTH_MAX {
             let why = format!("its braces nest more than {GLOB_DEPTH_MAX} levels deep");
             return Err(refusal(&why, "list the alternatives in one pair of braces, as in {a,b,c}"));

@@ -19,6 +19,9 @@ const OPERATOR_STEPS: u64 = 5_000;
 const EXPRESSION_STEPS: u64 = 300;
 const PRINT_STEPS: u64 = 10;
 
+/// DataFusion rebuilds the body of a lambda for each lambda around it, which takes exponential time.
+const LAMBDA_DEPTH_MAX: usize = 10;
+
 /// Fails if a plan exceeds the budget. It stops counting there, so parts that a plan shares may multiply to any size.
 pub(super) fn within_budget(plan: LogicalPlan) -> DfResult<LogicalPlan> {
     let mut steps = Steps::default();
@@ -40,13 +43,17 @@ struct Steps {
     size: u64,
     width: u64,
     depth: u64,
+    /// The most lambdas within each other. This counts levels, and not steps.
+    lambda_depth: usize,
 }
 
 impl Steps {
     /// A node is printed as part of each expression around it, once for each call around that.
     fn count(&mut self, expr: &Expr, columns: u64) {
-        let mut pending = vec![(expr, 0, 0)];
-        while let Some((part, calls, prints)) = pending.pop() {
+        let mut pending = vec![(expr, 0, 0, 0)];
+        while let Some((part, calls, prints, lambdas)) = pending.pop() {
+            let lambdas: usize = lambdas + usize::from(matches!(part, Expr::Lambda(_)));
+            self.lambda_depth = self.lambda_depth.max(lambdas);
             let calls: u64 = calls + u64::from(matches!(part, Expr::ScalarFunction(_) | Expr::HigherOrderFunction(_)));
             let prints: u64 = prints + calls;
             self.size += EXPRESSION_STEPS;
@@ -54,13 +61,17 @@ impl Steps {
             self.width += if matches!(part, Expr::Column(_)) { columns / 2 } else { 0 };
             // The closure never fails.
             let _ = part.apply_children(|child| {
-                pending.push((child, calls, prints));
+                pending.push((child, calls, prints, lambdas));
                 Ok(TreeNodeRecursion::Continue)
             });
         }
     }
 
     fn check(&self) -> DfResult<()> {
+        if self.lambda_depth > LAMBDA_DEPTH_MAX {
+            let what = format!("lambdas nest more than {LAMBDA_DEPTH_MAX} levels deep");
+            return Err(external(Error::invalid(what, "compute the inner ones as columns, or use unnest")));
+        }
         if self.size + self.width + self.depth <= STEPS_MAX {
             return Ok(());
         }

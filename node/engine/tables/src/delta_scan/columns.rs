@@ -64,7 +64,7 @@ pub(super) fn check_identified(in_file: &Fields, stored: &Fields) -> Result<(), 
         && stored.iter().all(|field| find_field(in_file, field).is_none());
     if is_unknown {
         let what = "its columns have no field ids, and the table's property schema.name-mapping.default names none";
-        return Err(ArrowError::SchemaError(what.into()));
+        return Err(ArrowError::ParquetError(what.into()));
     }
     Ok(())
 }
