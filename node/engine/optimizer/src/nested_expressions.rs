@@ -94,7 +94,10 @@ struct Cost {
 fn may_nest(expr: &Expr) -> bool {
     let mut multipliers = 0;
     let count = |part: &Expr| {
-        let multiplies = matches!(part, Expr::Case(_) | Expr::Lambda(_)) || is_coalesce(part) || copied(part).is_some();
+        let multiplies = matches!(part, Expr::Case(_) | Expr::Lambda(_))
+            || is_coalesce(part)
+            || is_nvl2(part)
+            || copied(part).is_some();
         multipliers += usize::from(multiplies);
         Ok(multipliers >= MULTIPLIERS_MIN)
     };
@@ -122,6 +125,10 @@ fn bound_node(expr: Expr, children: &[Cost], inputs: &DFSchema) -> DfResult<(Tra
             cost.typing = TypingCost::of_case(tested.iter().map(|it| TypingCost::of_operator([it.typing])), typings());
             barrier_if_needed(share_alternatives(call, tested, inputs)?, cost, inputs)?
         }
+        _ if is_nvl2(&expr) => {
+            cost.typing = TypingCost::of_case(typings().take(1), typings().skip(1));
+            barrier_if_needed(Transformed::no(expr), cost, inputs)?
+        }
         _ => match copied(&expr) {
             Some((at, _)) if children[at].copies >= COPIES_MAX => Transformed::yes(share_operand(expr, at, inputs)?),
             Some((at, times)) => {
@@ -136,6 +143,11 @@ fn bound_node(expr: Expr, children: &[Cost], inputs: &DFSchema) -> DfResult<(Tra
 
 fn is_coalesce(expr: &Expr) -> bool {
     matches!(expr, Expr::ScalarFunction(call) if matches!(call.name(), "coalesce" | "nvl"))
+}
+
+/// The simplifier makes a `CASE` of it.
+fn is_nvl2(expr: &Expr) -> bool {
+    matches!(expr, Expr::ScalarFunction(call) if call.name() == "nvl2")
 }
 
 /// Returns which child the simplifier may copy, and how many times it then occurs at most.

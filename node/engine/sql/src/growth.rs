@@ -21,7 +21,10 @@ use crate::{limits, tree};
 /// The most grouping sets of a `GROUP BY`, as in PostgreSQL. It allows a `CUBE` of 12 keys.
 const GROUPING_SETS_MAX: usize = 4_096;
 
-/// Adds the typing barriers of a query, and refuses it if it has too many grouping sets.
+/// The limit of the planning budget. SQL needs it earlier, because each level doubles the time to build the plan.
+const LAMBDA_DEPTH_MAX: usize = 10;
+
+/// Adds the typing barriers of a query, and refuses it if it has too many grouping sets or nested lambdas.
 pub(crate) fn bound_growth(query: &mut Query) -> Result<()> {
     walk(query, &mut GrowthVisitor::default())
 }
@@ -32,6 +35,7 @@ struct GrowthVisitor {
     costs: Vec<TypingCost>,
     /// For each open expression and query, where the costs of its children begin.
     starts: Vec<usize>,
+    open_lambdas: usize,
 }
 
 impl VisitorMut for GrowthVisitor {
@@ -55,12 +59,18 @@ impl VisitorMut for GrowthVisitor {
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_expr(&mut self, _: &mut Expr) -> ControlFlow<Error> {
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         self.starts.push(self.costs.len());
+        self.open_lambdas += usize::from(matches!(expr, Expr::Lambda(_)));
+        if self.open_lambdas > LAMBDA_DEPTH_MAX {
+            let what = format!("lambdas nest more than {LAMBDA_DEPTH_MAX} levels deep");
+            return ControlFlow::Break(Error::invalid(what, "compute the inner ones as columns, or use unnest"));
+        }
         ControlFlow::Continue(())
     }
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
+        self.open_lambdas -= usize::from(matches!(expr, Expr::Lambda(_)));
         let start = self.starts.pop().unwrap_or(0);
         let children = &self.costs[start..];
         let (cost, guarded) = match expr {

@@ -17,8 +17,8 @@ use shoal_engine::internals::planning_state;
 use super::joined;
 use crate::mesh::{Answer, Mesh};
 
-/// The depth that is compared with its double. A cost that doubles with each level would grow 4,096 times.
-const DEPTH: usize = 12;
+/// The depth that is compared with its double. A cost that doubles with each level would grow 256 times.
+const DEPTH: usize = 8;
 
 /// The columns that are compared with ten times as many.
 const COLUMNS: usize = 8;
