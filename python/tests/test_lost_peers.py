@@ -6,9 +6,12 @@ import json
 import subprocess
 import threading
 from collections.abc import Iterator
+from contextlib import closing
+from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote
 
 import pytest
 
@@ -22,7 +25,7 @@ from .conftest import PATIENCE_SECONDS, LocalMesh
 class FragileMesh:
     """Five peers. The second refuses connections; the others tell a status, and hang up on any work."""
 
-    def __init__(self, status: dict[str, Any]) -> None:
+    def __init__(self, status: dict[str, Any], real_gateway: str) -> None:
         self.asked: list[int] = []
         self.paths: list[str] = []
         mesh = self
@@ -32,7 +35,14 @@ class FragileMesh:
                 me = f"127.0.0.1:{self.connection.getsockname()[1]}"
                 members = [{**status["members"][0], "gateway": its, "self": its == me} for its in mesh.gateways]
                 body = json.dumps({**status, "members": members}).encode()
-                self.send_response(200)
+                code = 200
+                if "b/a.txt" in unquote(self.path):
+                    # A put first asks for what it would replace.
+                    with closing(HTTPConnection(real_gateway)) as real:
+                        real.request("GET", self.path)
+                        answer = real.getresponse()
+                        code, body = answer.status, answer.read()
+                self.send_response(code)
                 self.send_header("Content-Length", str(len(body)))
                 self.end_headers()
                 self.wfile.write(body)
@@ -55,7 +65,7 @@ class FragileMesh:
 
 @pytest.fixture
 def fragile(peers: LocalMesh) -> Iterator[FragileMesh]:
-    mesh = FragileMesh(shoal.Mesh(peers.gateways[0]).status().details)
+    mesh = FragileMesh(shoal.Mesh(peers.gateways[0]).status().details, peers.gateways[0])
     yield mesh
     for server in mesh.servers:
         server.shutdown()
@@ -84,7 +94,9 @@ def test_a_put_of_the_command_is_given_up_after_two_peers(fragile: FragileMesh, 
     (folder / "a.txt").write_text("a")
     line = [command(), "put", str(folder / "a.txt"), "b/a.txt", "--peer", fragile.gateways[0]]
     ended = subprocess.run(line, capture_output=True, text=True, check=False)
-    assert (ended.returncode, len(set(fragile.asked))) == (3, 2) and "two peers" in ended.stderr, ended.stderr
+    # The mocks come back at once, so the command may try the same two again. It must not reach a third.
+    assert (ended.returncode, len(set(fragile.asked))) == (3, 2), ended.stderr
+    assert "put it again with --id" in ended.stderr
 
 
 INSERT = "WITH a AS (SELECT 1) INSERT INTO t FROM a"
