@@ -131,7 +131,9 @@ fn start_failure(log: &mut File, begins: u64, path: &Path, status: ExitStatus) -
     let read = log.seek(SeekFrom::Start(begins)).and_then(|_| log.take(START_LOG_BYTES_MAX).read_to_end(&mut logged));
     let logged = String::from_utf8_lossy(&logged);
     let code = status.code().and_then(|code| u8::try_from(code).ok()).filter(|code| *code != 0);
-    match (read, logged.rfind("error: "), code) {
+    // The message itself may quote a cause that begins with "I/O error: ".
+    let starts_line = |at: &usize| *at == 0 || logged[..*at].ends_with('\n');
+    match (read, logged.rmatch_indices("error: ").map(|(at, _)| at).find(starts_line), code) {
         (Ok(_), Some(at), Some(code)) => {
             eprintln!("{}", logged[at..].trim_end());
             Failure::Silent(code)
