@@ -18,11 +18,11 @@ use shoal_arrow::cancellation::check_cancelled;
 use crate::kernel::over_arrays;
 
 pub(crate) fn regexp_count() -> Arc<ScalarUDF> {
-    Arc::new(ScalarUDF::from(MatchSearch { plain: plain::regexp_count(), wanted: Wanted::Count }))
+    Arc::new(ScalarUDF::from(MatchSearch { plain: plain::regexp_count(), output: SearchOutput::Count }))
 }
 
 pub(crate) fn regexp_instr() -> Arc<ScalarUDF> {
-    Arc::new(ScalarUDF::from(MatchSearch { plain: plain::regexp_instr(), wanted: Wanted::Position }))
+    Arc::new(ScalarUDF::from(MatchSearch { plain: plain::regexp_instr(), output: SearchOutput::Position }))
 }
 
 /// Computes `regexp_replace(text, pattern, replacement, flags)`. The replacement has the regex library's syntax.
@@ -73,7 +73,7 @@ fn replace(regex: &Regex, text: &str, replacement: &str, limit: usize, result: &
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Wanted {
+enum SearchOutput {
     /// `regexp_count(text, pattern, start, flags)`
     Count,
     /// `regexp_instr(text, pattern, start, n, flags, group)`
@@ -84,13 +84,13 @@ enum Wanted {
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct MatchSearch {
     plain: Arc<ScalarUDF>,
-    wanted: Wanted,
+    output: SearchOutput,
 }
 
 impl MatchSearch {
     fn compute(&self, args: &[ArrayRef]) -> DfResult<ArrayRef> {
         let (texts, patterns) = (strings(&args[0])?, strings(&args[1])?);
-        let flags = args.get(if self.wanted == Wanted::Count { 3 } else { 4 }).map(strings).transpose()?;
+        let flags = args.get(if self.output == SearchOutput::Count { 3 } else { 4 }).map(strings).transpose()?;
         let mut compiled = HashMap::new();
         let search = |row| {
             if args.iter().any(|arg| arg.is_null(row)) {
@@ -106,9 +106,9 @@ impl MatchSearch {
             }
             let mut offsets = text.char_indices().map(|(offset, _)| offset).chain([text.len()]);
             let Some(offset) = offsets.nth(start as usize - 1) else { return Ok(Some(0)) };
-            Ok(Some(match self.wanted {
-                Wanted::Count => count_matches(regex, &text[offset..])?,
-                Wanted::Position => find_match(regex, &text[offset..], number(3, 1), number(5, 0))?
+            Ok(Some(match self.output {
+                SearchOutput::Count => count_matches(regex, &text[offset..])?,
+                SearchOutput::Position => find_match(regex, &text[offset..], number(3, 1), number(5, 0))?
                     .map_or(0, |found| text[..offset + found].chars().count() as i64 + 1),
             }))
         };

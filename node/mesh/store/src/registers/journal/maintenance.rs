@@ -34,7 +34,7 @@ impl Journal {
         if self.database.has_dead_values() { self.rewrite_database() } else { Ok(()) }
     }
 
-    /// Reads all files, and writes damaged ones anew. Returns whether there were any.
+    /// Verifies all files, and rewrites the damaged ones. Returns whether it found damage.
     ///
     /// The rows of the logs are all in memory. Those of the database can be saved if the damaged page is free or cached.
     pub(in crate::registers) fn scrub(&self) -> Result<bool> {
