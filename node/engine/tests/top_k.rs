@@ -1,4 +1,4 @@
-//! A top K over wide rows, whose last key a job finds first.
+//! The top K rows, and the thresholds that skip the others.
 
 use std::sync::Arc;
 
@@ -72,4 +72,21 @@ async fn a_threshold_changes_no_row_of_a_top_k() {
         assert_eq!(found.text(), expected.text(), "{sql}");
         assert!(!reads_little || read(&found) * 2 < read(&expected), "{sql}");
     }
+}
+
+/// The last stages of these queries have the same plan, which a peer decodes once.
+#[tokio::test(flavor = "multi_thread")]
+async fn queries_that_run_together_share_no_threshold() {
+    let mesh = Mesh::with(1, |config| EngineConfig { shuffle_bytes_target: 8 << 10, ..config });
+    mesh.put("data/t.parquet", wide_file());
+    let first_ids = async |from: u64| {
+        let sql =
+            format!("SELECT id, count(*) FROM 'data/t.parquet' WHERE id >= {from} GROUP BY id ORDER BY id LIMIT 2");
+        let answer = mesh.sql(&sql).await.unwrap();
+        assert_eq!(answer.lines(), [format!("{from},1"), format!("{},1", from + 1)]);
+        let [.., sorting, _] = &answer.plan.stages[..] else { panic!("the query has one stage") };
+        let reports = answer.reports.iter().rev().skip(1).take(sorting.partitions as usize);
+        assert!(reports.flat_map(|report| &report.rows).all(|rows| *rows == 2), "each task keeps its own top rows");
+    };
+    futures::future::join_all((0..16).map(|query| first_ids(query * 10))).await;
 }

@@ -7,6 +7,7 @@ use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::sorts::sort::SortExec;
 use futures::future::{self, BoxFuture, FutureExt};
 use quick_cache::sync::Cache;
 use shoal_arrow::walk::Walk;
@@ -82,6 +83,10 @@ impl PlanTemplate {
                 Arc::new(scan.with_store(Arc::clone(store)))
             } else if let Some(scan) = node.downcast_ref::<DeltaScanExec>() {
                 Arc::new(scan.with_store(Arc::clone(store)))
+            } else if let Some(sort) = node.downcast_ref::<SortExec>().filter(|sort| sort.fetch().is_some()) {
+                // `reset_state` would share the threshold of the top rows, so one task would drop the rows of another.
+                let own = SortExec::new(sort.expr().clone(), Arc::clone(sort.input()));
+                Arc::new(own.with_preserve_partitioning(sort.preserve_partitioning()).with_fetch(sort.fetch()))
             } else {
                 node.reset_state()?
             };
