@@ -103,6 +103,14 @@ fn a_bucket_with_versions_keeps_nothing_of_a_purged_table_under_any_of_its_names
         format!("{}; DROP TABLE crm.a PURGE", create("a")),
         format!("{}; DROP TABLE crm.b; DROP TABLE crm.b PURGE", create("b")),
         format!("{}; ALTER TABLE crm.c RENAME TO d; DROP TABLE crm.d PURGE", create("c")),
+        format!("{}; BEGIN; DROP TABLE crm.f PURGE; COMMIT", create("f")),
+        format!("{}; BEGIN; ALTER TABLE crm.g RENAME TO h; COMMIT; DROP TABLE crm.h PURGE", create("g")),
+        format!(
+            "{}; {}; ALTER TABLE crm.i RENAME TO k; BEGIN; DROP TABLE crm.j PURGE; DROP TABLE crm.k PURGE; COMMIT",
+            create("i"),
+            create("j")
+        ),
+        format!("{}; BEGIN; DELETE FROM crm.l; ALTER TABLE crm.l RENAME TO m; COMMIT; VACUUM crm.m PURGE", create("l")),
         format!("{}; DROP TABLE crm.e; UNDROP TABLE crm.e; ALTER TABLE crm.e RENAME TO people", create("e")),
     ] {
         sql(peer, &[], &script);

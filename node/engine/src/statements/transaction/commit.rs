@@ -51,6 +51,7 @@ pub(super) async fn commit(
     }
     committer.remove_marks(steps).await.map_err(Error::after_write)?;
     committer.finish(&steps.rest).await.map_err(Error::after_write)?;
+    committer.purge_dropped(&steps.contested).await.map_err(Error::after_write)?;
     journal::close(catalog, transaction).await.map_err(Error::after_write)?;
     for Step { folder, .. } in steps.contested.iter().filter(|step| !step.is_drop()) {
         let (outside, name) = (Catalog::new(catalog.planner, catalog.planning), TableName::of_folder(folder));
@@ -249,8 +250,21 @@ impl<'a> Committer<'a> {
             table.log.prepare_drop(&table.snapshot, &self.id_of(step), Some(retain_ms).filter(|ms| *ms > 0)).await?;
         if retain_ms > 0 {
             remind_of_purge(self.catalog, table.log.folder(), retain_ms).await;
+        } else {
+            table.log.purge_former_names().await?;
         }
         Ok(drop)
+    }
+
+    /// Deletes the former versions of the files of tables that the deciding steps have dropped with `PURGE`.
+    async fn purge_dropped(&self, contested: &[Step]) -> Result<()> {
+        for step in contested {
+            // `is_taken` also deletes the files that an interrupted drop has left.
+            if matches!(step.action, StepAction::DropTable { retain_ms: Some(0), .. }) && self.is_taken(step).await? {
+                self.catalog.stored_log(&step.folder)?.purge_deleted_files().await?;
+            }
+        }
+        Ok(())
     }
 
     async fn finish(&self, rest: &[Step]) -> Result<()> {
