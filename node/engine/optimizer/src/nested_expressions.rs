@@ -7,7 +7,8 @@
 //!
 //! DataFusion's simplifier copies the operands of `BETWEEN`, `coalesce`, `nvl`, a regular expression with
 //! alternatives, and a comparison of `floor` or `date_part`. An operand that is full of such copies itself is computed
-//! once instead. Nested `CASE`s get [typing barriers](shoal_arrow::typing_cost). Shallow expressions stay as they are.
+//! once instead. Nested `CASE`s and casts get [typing barriers](shoal_arrow::typing_cost). Shallow expressions stay as
+//! they are.
 
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{DFSchema, Result as DfResult, ScalarValue};
@@ -22,6 +23,9 @@ use shoal_functions::{shared_value, with_value};
 
 /// An operand is not copied if it has this many copies of one of its parts.
 const COPIES_MAX: u32 = 8;
+
+/// A physical cast asks its operand twice whether it can be NULL. More nested casts than this get a barrier.
+const CASTS_MAX: u32 = 5;
 
 /// An expression with fewer nodes that multiply is not looked at.
 const MULTIPLIERS_MIN: usize = 3;
@@ -88,13 +92,15 @@ fn bound_nesting(expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
 struct Cost {
     /// The copies of the part that has the most, once the expression is simplified.
     copies: u32,
+    /// The most nested casts with no barrier between them, and no call: a physical call stores its type.
+    casts: u32,
     typing: TypingCost,
 }
 
 fn may_nest(expr: &Expr) -> bool {
     let mut multipliers = 0;
     let count = |part: &Expr| {
-        let multiplies = matches!(part, Expr::Case(_) | Expr::Lambda(_))
+        let multiplies = matches!(part, Expr::Case(_) | Expr::Cast(_) | Expr::Lambda(_))
             || is_coalesce(part)
             || is_nvl2(part)
             || copied(part).is_some();
@@ -107,12 +113,27 @@ fn may_nest(expr: &Expr) -> bool {
 fn bound_node(expr: Expr, children: &[Cost], inputs: &DFSchema) -> DfResult<(Transformed<Expr>, Cost)> {
     let typings = || children.iter().map(|child| child.typing);
     let copies = children.iter().map(|child| child.copies).max().unwrap_or(1);
-    let mut cost = Cost { copies, typing: TypingCost::of_operator(typings()) };
     let is_coalesce = is_coalesce(&expr);
+    let stays_call = matches!(expr, Expr::ScalarFunction(_)) && !is_coalesce && !is_nvl2(&expr);
+    let casts = if stays_call { 0 } else { children.iter().map(|child| child.casts).max().unwrap_or(0) };
+    let mut cost = Cost { copies, casts, typing: TypingCost::of_operator(typings()) };
     let bounded = match expr {
         Expr::Case(ref case) => {
             cost.typing = TypingCost::of_case_parts(&Vec::from_iter(typings()), case.expr.is_some());
-            barrier_if_needed(Transformed::no(expr), cost, inputs)?
+            if is_barrier(case) {
+                cost.casts = 0;
+                Transformed::yes(barrier(expr, inputs)?)
+            } else {
+                barrier_if_needed(Transformed::no(expr), cost, inputs)?
+            }
+        }
+        Expr::Cast(_) if casts < CASTS_MAX => {
+            cost.casts += 1;
+            Transformed::no(expr)
+        }
+        Expr::Cast(_) => {
+            cost.casts = 0;
+            Transformed::yes(barrier(expr, inputs)?)
         }
         Expr::Lambda(_) => {
             cost.typing = TypingCost::of_case([], typings());
@@ -212,12 +233,17 @@ fn barrier_if_needed(expr: Transformed<Expr>, cost: Cost, inputs: &DFSchema) -> 
     }
 }
 
+fn is_barrier(Case { expr: operand, when_then_expr, .. }: &Case) -> bool {
+    let is_number = |expr: &Expr, number| expr.as_literal() == Some(&ScalarValue::Int64(Some(number)));
+    operand.as_ref().is_some_and(|operand| is_number(operand, 0))
+        && matches!(&when_then_expr[..], [(when, _)] if is_number(when, 1))
+}
+
 /// Puts exactly one typing barrier around an expression.
 fn barrier(mut expr: Expr, inputs: &DFSchema) -> DfResult<Expr> {
-    let is_number = |expr: &Expr, number| expr.as_literal() == Some(&ScalarValue::Int64(Some(number)));
-    while let Expr::Case(Case { expr: Some(operand), when_then_expr, else_expr: Some(inner) }) = &mut expr
-        && is_number(operand, 0)
-        && matches!(&when_then_expr[..], [(when, _)] if is_number(when, 1))
+    while let Expr::Case(case) = &mut expr
+        && is_barrier(case)
+        && let Some(inner) = &mut case.else_expr
     {
         expr = std::mem::take(inner.as_mut());
     }
