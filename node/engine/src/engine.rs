@@ -9,6 +9,7 @@ pub(crate) mod version;
 use std::collections::VecDeque;
 use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use arrow::ipc::CompressionType;
 use bytes::Bytes;
@@ -43,6 +44,9 @@ const FRAMES_AHEAD: usize = 4;
 
 /// A longer fragment, as one with a client's rows, is decoded for each task and not kept.
 const CACHED_FRAGMENT_BYTES_MAX: usize = 8 << 20;
+
+/// How long an idle blocking thread is kept, with the pages of the allocator that only it can use.
+const BLOCKING_IDLE: Duration = Duration::from_millis(250);
 
 /// The query engine of one peer.
 ///
@@ -95,7 +99,7 @@ impl Engine {
         made.map_err(|error| disk(format!("making {}: {error}", operators.display())))?;
         let allowance = shoal_arrow::allowance::Allowance::of(config.working_memory_bytes, config.threads);
         let named = |mut builder: Builder, name: &str| {
-            builder.thread_name(name).thread_stack_size(STACK_BYTES);
+            builder.thread_name(name).thread_stack_size(STACK_BYTES).thread_keep_alive(BLOCKING_IDLE);
             builder.on_thread_start(move || allowance.apply_to_this_thread());
             builder
         };

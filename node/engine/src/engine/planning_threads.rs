@@ -14,7 +14,7 @@ use shoal_types::{Error, Result};
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{Semaphore, oneshot};
 
-/// More statements wait for a thread. Threads start on demand, and end after ten idle seconds.
+/// More statements wait for a thread. Threads start on demand, and end when they are idle.
 const THREADS_MAX: usize = 512;
 
 /// The memory of planning, as a multiple of the statement's length. This is that of a long `VALUES` list.

@@ -7,8 +7,9 @@ use crate::failure::Failure;
 /// The most blocking threads. Calls to a disk that hangs may hold some 200 of them, and the rest do other work.
 const BLOCKING_THREADS_MAX: usize = 256;
 
-/// How long an idle blocking thread is kept.
-const BLOCKING_IDLE: Duration = Duration::from_secs(10);
+/// How long an idle blocking thread is kept. The threads take calls in turn, so with a longer time a light load would
+/// keep all threads of the largest burst, each with pages of the allocator that no other thread can use.
+const BLOCKING_IDLE: Duration = Duration::from_millis(100);
 
 /// Builds the runtime for everything except queries, which run on the engine's own.
 pub fn async_runtime() -> Result<tokio::runtime::Runtime, Failure> {
