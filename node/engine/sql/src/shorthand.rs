@@ -27,7 +27,7 @@ use crate::limits;
 use crate::parameters::Parameters;
 use crate::statement::tokenize;
 use crate::syntax_error::explain;
-use crate::words::{is_word, leading_words};
+use crate::words::{is_word, without};
 
 /// The most expansions in one query.
 const PLACES_MAX: usize = 32;
@@ -86,22 +86,24 @@ pub(super) fn parse_with_shorthand<T>(
 
 fn expand_shorthand(text: &str, error: &DataFusionError) -> Option<String> {
     let (what, line, column) = parser_stop(error)?;
-    let (wanted, found) = what.strip_prefix("Expected: ")?.split_once(", found: ")?;
-    let at = offset(text, line, column)?;
-    let (before, behind) = text.split_at(at);
-    match wanted {
-        // Whether a CTE is kept or computed again changes no result.
-        "(" if found.eq_ignore_ascii_case("MATERIALIZED") => Some(format!("{before}{}", blank(behind, found)?)),
-        "(" if found.eq_ignore_ascii_case("NOT")
-            && leading_words(behind, 2).last().is_some_and(|(word, _)| word == "MATERIALIZED") =>
-        {
-            Some(format!("{before}{}", blank(behind, found)?))
+    let (_, found) = what.strip_prefix("Expected: ")?.split_once(", found: ")?;
+    let (before, behind) = text.split_at(offset(text, line, column)?);
+    let follows_from = CLAUSES_AFTER_FROM.iter().any(|clause| found.eq_ignore_ascii_case(clause));
+    follows_from.then(|| format!("{before}SELECT * {behind}"))
+}
+
+/// Removes `[NOT] MATERIALIZED` from CTEs. Whether one is kept or computed again changes no result.
+pub(crate) fn without_cte_hints(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    without(tokens, |tokens| {
+        let begin = |words: &[&str]| words.iter().zip(tokens).all(|(word, token)| is_word(token, word));
+        match tokens {
+            // An alias of that name, with its columns.
+            [_, _, Token::LParen, _, Token::Comma | Token::RParen, ..] => &[],
+            [_, _, Token::LParen, ..] if begin(&["AS", "MATERIALIZED"]) => &[1],
+            [_, _, _, Token::LParen, ..] if begin(&["AS", "NOT", "MATERIALIZED"]) => &[1, 2],
+            _ => &[],
         }
-        _ if CLAUSES_AFTER_FROM.iter().any(|clause| found.eq_ignore_ascii_case(clause)) => {
-            Some(format!("{before}SELECT * {behind}"))
-        }
-        _ => None,
-    }
+    })
 }
 
 /// Completes each query in parentheses that has FROM, another clause, and no SELECT.
@@ -201,11 +203,6 @@ pub(crate) fn complete_asof_joins(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSp
     completed
 }
 
-/// Replaces the leading word by spaces, so that later positions stay the same.
-fn blank(text: &str, word: &str) -> Option<String> {
-    Some(" ".repeat(word.len()) + text.get(word.len()..)?)
-}
-
 /// Converts a line and column to a byte offset.
 pub(crate) fn offset(text: &str, line: u64, column: u64) -> Option<usize> {
     let before = usize::try_from(line).ok()?.checked_sub(1)?;
@@ -239,6 +236,8 @@ mod tests {
                 "WITH a AS MATERIALIZED (FROM t), b AS NOT MATERIALIZED (FROM a) FROM b",
                 "WITH a AS (FROM t), b AS (FROM a) FROM b",
             ),
+            ("FROM (WITH a AS MATERIALIZED (FROM t) FROM a) q", "FROM (WITH a AS (FROM t) FROM a) q"),
+            ("FROM t AS materialized (a, b)", "FROM t AS materialized (a, b)"),
             (
                 "FROM (FROM a ASOF JOIN (FROM b JOIN c ON y) d ON x) e",
                 "FROM (FROM a ASOF JOIN (FROM b JOIN c ON y) d MATCH_CONDITION (TRUE) ON x) e",

@@ -113,6 +113,7 @@ pub(crate) fn tokenize(sql: &str, parameters: &Parameters) -> Result<Vec<TokenWi
     let tokens = parameters.bind(tokens);
     limits::check_tokens(&tokens)?;
     time_windows::refuse_flink_form(&tokens)?;
+    let tokens = shorthand::without_cte_hints(tokens);
     let tokens = shorthand::complete_filters(pivot_on::complete_pivots(samples::mark_samples(tokens)?));
     let tokens = shorthand::complete_subqueries(shorthand::complete_asof_joins(keywords_as_names(tokens)));
     let mut tokens = clauses_as_arguments(unwrap_counts(tokens));

@@ -1,7 +1,7 @@
 //! Finds the keywords of a statement without parsing it.
 
 use datafusion::sql::sqlparser::parser::Parser;
-use datafusion::sql::sqlparser::tokenizer::Token;
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 
 /// Returns up to `most` leading words in uppercase, each with its end offset. Stops at the first non-word.
 pub(crate) fn leading_words(sql: &str, most: usize) -> Vec<(String, usize)> {
@@ -23,6 +23,17 @@ pub(crate) fn leading_words(sql: &str, most: usize) -> Vec<(String, usize)> {
 
 pub(crate) fn is_word(token: &Token, expected: &str) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(expected))
+}
+
+/// Removes tokens. `find` sees those from each place on, and returns the offsets to remove.
+pub(crate) fn without(tokens: Vec<TokenWithSpan>, find: fn(&[&Token]) -> &'static [usize]) -> Vec<TokenWithSpan> {
+    let syntax = tokens.iter().map(|it| &it.token).enumerate().filter(|(_, it)| !matches!(it, Token::Whitespace(_)));
+    let (places, syntax): (Vec<_>, Vec<_>) = syntax.unzip();
+    let mut is_kept = vec![true; tokens.len()];
+    for at in 0..syntax.len() {
+        find(&syntax[at..]).iter().for_each(|offset| is_kept[places[at + offset]] = false);
+    }
+    tokens.into_iter().zip(is_kept).filter_map(|(token, is_kept)| is_kept.then_some(token)).collect()
 }
 
 /// Consumes these words, which are separated by spaces, if they come next.

@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use shoal_types::{Error, Result};
 
 use super::PG_CATALOG;
-use crate::words::{is_word, leading_words};
+use crate::words::{is_word, leading_words, without};
 
 /// The collations that compare code points, as Shoal does.
 const COLLATIONS: [&str; 4] = ["default", "C", "POSIX", "ucs_basic"];
@@ -68,17 +68,6 @@ fn with_operators(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     out
 }
 
-/// Removes tokens. `find` sees those from each place on, and returns the offsets to remove.
-fn without(tokens: Vec<TokenWithSpan>, find: fn(&[&Token]) -> &'static [usize]) -> Vec<TokenWithSpan> {
-    let syntax = tokens.iter().map(|it| &it.token).enumerate().filter(|(_, it)| !matches!(it, Token::Whitespace(_)));
-    let (places, syntax): (Vec<_>, Vec<_>) = syntax.unzip();
-    let mut is_kept = vec![true; tokens.len()];
-    for at in 0..syntax.len() {
-        find(&syntax[at..]).iter().for_each(|offset| is_kept[places[at + offset]] = false);
-    }
-    tokens.into_iter().zip(is_kept).filter_map(|(token, is_kept)| is_kept.then_some(token)).collect()
-}
-
 /// Finds `pg_catalog.` before a function, a type, an operator or a collation.
 fn schema_of_builtin(tokens: &[&Token]) -> &'static [usize] {
     match tokens {
@@ -99,8 +88,6 @@ fn words_without_effect(tokens: &[&Token]) -> &'static [usize] {
             if matches!(operator, Token::Word(_)) { &[] } else { &[0, 1, 3] }
         }
         [_, Token::Word(name), ..] if begin(&["COLLATE"]) && COLLATIONS.contains(&name.value.as_str()) => &[0, 1],
-        [_, _, Token::LParen, ..] if begin(&["AS", "MATERIALIZED"]) => &[1],
-        [_, _, _, Token::LParen, ..] if begin(&["AS", "NOT", "MATERIALIZED"]) => &[1, 2],
         [_, _, _, _, ..] if begin(&["ON", "COMMIT", "PRESERVE", "ROWS"]) => &[0, 1, 2, 3],
         [Token::LParen, side, from, ..] if is_word(side, "BOTH") && is_word(from, "FROM") => &[1, 2],
         [_, _, ..] if begin(&["CREATE", "UNLOGGED"]) => &[1],
