@@ -153,8 +153,8 @@ fn plan(message: &str) -> Error {
         .with_code(ErrorCode::Ungrouped);
     }
     if let Some(name) = between(message, "Invalid function '", "'").filter(|_| says(message, "Invalid function ")) {
-        // DataFusion suggests the nearest name, however distant it is.
-        let near = |other: &&str| levenshtein(name, other) <= name.len().div_ceil(3);
+        // DataFusion suggests the nearest name, however distant it is, and also those of internal functions.
+        let near = |other: &&str| !other.starts_with("__") && levenshtein(name, other) <= name.len().div_ceil(3);
         let hint = match between(message, "Did you mean '", "'").filter(near) {
             Some(other) => format!("did you mean {other}?"),
             None => "SQL's functions are listed in docs/reference/sql.md".to_owned(),
@@ -321,6 +321,7 @@ mod tests {
                 "Cannot create filter with non-boolean predicate 'Utf8(\"a\")' returning Utf8",
                 "a condition is wanted, and a VARCHAR is there",
             ),
+            ("Invalid function 'concats'.\nDid you mean '__concat'?", "there is no function concats"),
             ("Invalid function 'frobnicate'.\nDid you mean 'concat'?", "there is no function frobnicate"),
         ] {
             let (what, hint) = texts(&plan(message));
