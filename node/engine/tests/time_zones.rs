@@ -49,3 +49,11 @@ async fn summer_time_applies_in_the_far_future() {
         assert_eq!(mesh.lines(&sql).await, [hour], "2001 years after {day}");
     }
 }
+
+#[tokio::test]
+async fn a_cast_to_an_unknown_time_zone_is_refused() {
+    for name in [r#"Timestamp(ns, "UMC")"#, r#"Struct("a": FixedSizeList(2 x Timestamp(ns, "UMC")))"#] {
+        let error = Mesh::new(1).sql(&format!("SELECT arrow_cast(NULL, '{name}')")).await.err().unwrap();
+        assert!(error.to_string().contains("there is no time zone 'UMC'"), "{error}");
+    }
+}

@@ -1,10 +1,11 @@
-//! Bounds the depth of the type that `arrow_cast` and `arrow_try_cast` take as a string.
+//! Checks the depth and the time zones of the type that `arrow_cast` and `arrow_try_cast` take as a string.
 //!
 //! Arrow parses that string by recursion without a limit. The check is in the functions, because the string may come
 //! from any kind of literal, from a parameter or from a folded expression.
 
 use std::sync::Arc;
 
+use arrow::array::timezone::Tz;
 use arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
@@ -13,6 +14,7 @@ use datafusion::logical_expr::{
 };
 use shoal_arrow::error::external;
 use shoal_arrow::type_limits::too_deep;
+use shoal_types::Error;
 use shoal_types::limits::TYPE_DEPTH_MAX;
 
 pub(crate) const NAMES: [&str; 2] = ["arrow_cast", "arrow_try_cast"];
@@ -53,7 +55,8 @@ impl ScalarUDFImpl for DepthLimited {
 
     fn return_field_from_args(&self, args: ReturnFieldArgs<'_>) -> DfResult<FieldRef> {
         self.check(args.scalar_arguments.get(1).copied().flatten())?;
-        self.0.return_field_from_args(args)
+        let field = self.0.return_field_from_args(args)?;
+        check_time_zones(field.data_type()).map(|()| field)
     }
 
     fn simplify(&self, args: Vec<Expr>, context: &SimplifyContext) -> DfResult<ExprSimplifyResult> {
@@ -67,6 +70,25 @@ impl ScalarUDFImpl for DepthLimited {
 
     fn documentation(&self) -> Option<&Documentation> {
         self.0.documentation()
+    }
+}
+
+/// DataFusion panics when it prints a nested value with an unknown time zone.
+fn check_time_zones(data_type: &DataType) -> DfResult<()> {
+    use DataType::*;
+    match data_type {
+        Timestamp(_, Some(zone)) if zone.parse::<Tz>().is_err() => {
+            let hint = "write a name such as Europe/Oslo, or an offset such as +01:00";
+            Err(external(Error::invalid(format!("there is no time zone '{zone}'"), hint)))
+        }
+        List(item) | LargeList(item) | ListView(item) | LargeListView(item) | FixedSizeList(item, _) => {
+            check_time_zones(item.data_type())
+        }
+        Map(inner, _) | RunEndEncoded(_, inner) => check_time_zones(inner.data_type()),
+        Dictionary(_, values) => check_time_zones(values),
+        Struct(members) => members.iter().try_for_each(|member| check_time_zones(member.data_type())),
+        Union(branches, _) => branches.iter().try_for_each(|(_, branch)| check_time_zones(branch.data_type())),
+        _ => Ok(()),
     }
 }
 
