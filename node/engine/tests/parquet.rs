@@ -8,6 +8,7 @@ use arrow::array::{
 use arrow::datatypes::{DataType, Field};
 use bytes::Bytes;
 use parquet::arrow::ArrowWriter;
+use parquet::basic::Encoding;
 use parquet::data_type::{Int96, Int96Type};
 use parquet::file::properties::WriterProperties;
 use parquet::file::writer::SerializedFileWriter;
@@ -197,6 +198,23 @@ async fn columns_are_read_once_and_give_the_same_rows() {
         assert_eq!(again.fingerprint, expected.fingerprint, "{sql}");
         assert_eq!(read(&again) == 0, are_whole, "{sql}");
     }
+}
+
+#[tokio::test]
+async fn a_damaged_number_of_string_lengths_is_refused() {
+    let batch = RecordBatch::try_from_iter([("s", Arc::new(StringArray::from(vec!["a", "bc", "def"])) as _)]).unwrap();
+    let properties = WriterProperties::builder().set_dictionary_enabled(false).set_encoding(Encoding::DELTA_BYTE_ARRAY);
+    let mut writer = ArrowWriter::try_new(Vec::new(), batch.schema(), Some(properties.build())).unwrap();
+    writer.write(&batch).unwrap();
+    let (mut file, mesh) = (writer.into_inner().unwrap(), Mesh::new(1));
+    mesh.put("b/sound.parquet", file.clone());
+    assert_eq!(answer(&mesh, "FROM 'b/sound.parquet'").await, "a bc def");
+    // The header of the lengths ends with their number. That becomes 2^48.
+    let at = file.windows(4).position(|header| header == b"\x80\x01\x04\x03").unwrap() + 3;
+    file[at..at + 8].copy_from_slice(b"\x80\x80\x80\x80\x80\x80\x40\x00");
+    mesh.put("b/damaged.parquet", file);
+    let error = mesh.sql("FROM 'b/damaged.parquet'").await.err().unwrap();
+    assert!(error.to_string().contains("lengths of a page's strings are damaged"), "{error}");
 }
 
 #[tokio::test]

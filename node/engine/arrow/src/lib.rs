@@ -17,7 +17,7 @@
 //! | [`kernels`] | has the loops that use vector instructions and prefetches |
 //! | [`object_pieces`] | represents the bytes of objects as rows |
 //! | [`packing`], [`dictionary`] | pack batches into few bytes, and number short texts |
-//! | [`parquet_footer`], [`thrift`] | read the footers and page headers of Parquet files |
+//! | [`parquet_footer`], [`parquet_pages`], [`thrift`] | read and check the footers and pages of Parquet files |
 //! | [`type_limits`] | refuses types that nest too deep |
 //! | [`plan_methods`] | writes the methods that most operators have in common |
 //! | [`typing_cost`] | estimates what it costs DataFusion to find the type of an expression |
@@ -43,6 +43,7 @@ pub mod kernels;
 pub mod object_pieces;
 pub mod packing;
 pub mod parquet_footer;
+pub mod parquet_pages;
 pub mod plan_methods;
 pub mod schema_codec;
 pub mod table_kind;

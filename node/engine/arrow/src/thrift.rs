@@ -84,7 +84,8 @@ impl<'a> Thrift<'a> {
     }
 
     #[inline]
-    fn varint(&mut self) -> Option<u64> {
+    /// Reads an unsigned integer. Parquet's encodings write theirs in the same way.
+    pub(crate) fn varint(&mut self) -> Option<u64> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {
             let byte = self.take(1)?[0];

@@ -21,6 +21,7 @@ use parquet::errors::ParquetError;
 use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData};
 use serde_json::Value;
 use shoal_arrow::parquet_footer::fetch_footer;
+use shoal_arrow::parquet_pages::check_lengths;
 use shoal_delta::{DataFile, DeltaLog};
 use shoal_ports::TableStore;
 use shoal_sql::TableName;
@@ -117,11 +118,8 @@ impl KeyReader {
             return Err(Error::BadData { object: name, what: "this file of the table does not exist".into(), hint });
         };
         let deleted = of.log.deleted_rows(std::slice::from_ref(file)).await?.concat();
-        let mut bytes = FileBytes { store: Arc::clone(&self.bytes), file: Arc::new(FileSnapshot::new(stored.file)?) };
-        let batches = match bytes.get_metadata(None).await {
-            Ok(footer) => read_row_groups(of, file, (bytes, footer), deleted, ranges),
-            Err(error) => Err(error),
-        };
+        let bytes = FileBytes::open(Arc::clone(&self.bytes), Arc::new(FileSnapshot::new(stored.file)?)).await;
+        let batches = bytes.and_then(|bytes| read_row_groups(of, file, bytes, deleted, ranges));
         Ok(batches.map_err(|error| unreadable(&name, error))?.map_err(move |error| unreadable(&name, error)).boxed())
     }
 }
@@ -129,10 +127,11 @@ impl KeyReader {
 fn read_row_groups<'a>(
     of: &'a KeyFiles,
     file: &'a DataFile,
-    (bytes, footer): (FileBytes, Arc<ParquetMetaData>),
+    bytes: FileBytes,
     deleted: Vec<Range<u64>>,
     ranges: Option<&[KeyRange]>,
 ) -> Result<BoxStream<'a, Result<KeyBatch, ParquetError>>, ParquetError> {
+    let footer = Arc::clone(&bytes.footer);
     let schema = Arc::new(file_schema(footer.file_metadata().schema_descr())?);
     let root_of = |it: &KeyColumn| find_field(schema.fields(), &it.stored).filter(|_| !it.is_partition);
     let roots: Vec<_> = of.columns.iter().map(root_of).collect();
@@ -287,25 +286,33 @@ fn unreadable(file: &str, error: ParquetError) -> Error {
 struct FileBytes {
     store: Arc<SnapshotStore>,
     file: Arc<FileSnapshot>,
+    footer: Arc<ParquetMetaData>,
 }
 
 impl FileBytes {
-    async fn read(&self, range: Range<u64>) -> Result<Bytes, ParquetError> {
-        self.store.read(&self.file, range).await.map_err(|error| ParquetError::External(error.into()))
+    async fn open(store: Arc<SnapshotStore>, file: Arc<FileSnapshot>) -> Result<Self, ParquetError> {
+        let footer = fetch_footer(file.bytes, None, PageIndexPolicy::Skip, |range| read(&store, &file, range)).await?;
+        Ok(Self { store, file, footer: Arc::new(footer) })
     }
+}
+
+async fn read(store: &SnapshotStore, file: &Arc<FileSnapshot>, range: Range<u64>) -> Result<Bytes, ParquetError> {
+    store.read(file, range).await.map_err(|error| ParquetError::External(error.into()))
 }
 
 impl AsyncFileReader for FileBytes {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, Result<Bytes, ParquetError>> {
-        self.read(range).boxed()
+        async move {
+            let bytes = read(&self.store, &self.file, range.clone()).await?;
+            check_lengths(&self.footer, [(range.start, &bytes)]).map(|()| bytes)
+        }
+        .boxed()
     }
 
     fn get_metadata<'a>(
         &'a mut self,
         _: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, Result<Arc<ParquetMetaData>, ParquetError>> {
-        let file = &*self;
-        let read = move |range| file.read(range);
-        async move { fetch_footer(file.file.bytes, None, PageIndexPolicy::Skip, read).await.map(Arc::new) }.boxed()
+        futures::future::ok(Arc::clone(&self.footer)).boxed()
     }
 }

@@ -14,6 +14,7 @@ use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions, Parq
 use parquet::errors::ParquetError;
 use parquet::file::metadata::PageIndexPolicy;
 use shoal_arrow::parquet_footer::read_footer;
+use shoal_arrow::parquet_pages::check_file_lengths;
 use shoal_delta::{DataFile, DeltaLog, NewFile, Snapshot, file_statistics, partition_folder};
 use shoal_ports::TableStore;
 use shoal_tables::delta_scan::{conform, file_schema, find_field};
@@ -142,6 +143,7 @@ impl<'a> RowFiles<'a> {
 
 fn open(bytes: Bytes) -> Result<ParquetRecordBatchReaderBuilder<Bytes>, ParquetError> {
     let footer = read_footer(&bytes, PageIndexPolicy::Skip)?;
+    check_file_lengths(&footer, &bytes)?;
     let schema = Arc::new(file_schema(footer.file_metadata().schema_descr())?);
     let footer = ArrowReaderMetadata::try_new(Arc::new(footer), ArrowReaderOptions::new().with_schema(schema))?;
     Ok(ParquetRecordBatchReaderBuilder::new_with_metadata(bytes, footer))

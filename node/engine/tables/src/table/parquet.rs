@@ -1,6 +1,5 @@
 //! Opens Parquet tables: reads the schema, statistics and row groups from the footers.
 
-mod checksums;
 mod footer_cache;
 pub(super) mod leading_groups;
 mod memory;

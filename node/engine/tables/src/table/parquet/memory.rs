@@ -9,9 +9,8 @@ use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData, RowGroupMetaData};
 use shoal_arrow::allowance::{self, MORE_MEMORY};
 use shoal_arrow::batches::{BATCH_ROWS, DECODED_BYTES_TARGET};
+use shoal_arrow::parquet_pages::pages;
 use shoal_types::Error;
-
-use super::checksums::pages;
 
 /// The estimate for a decoded value with its levels, or for the offset of a text.
 const VALUE_BYTES: u64 = 8;

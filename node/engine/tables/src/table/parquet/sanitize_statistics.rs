@@ -38,9 +38,9 @@ use parquet::file::page_index::column_index::ColumnIndexMetaData;
 use parquet::file::page_index::offset_index::OffsetIndexMetaData;
 use parquet::file::statistics::Statistics;
 use shoal_arrow::allowance::{READER, READER_BYTES_MIN};
+use shoal_arrow::parquet_pages::{check_lengths, has_lengths, verify_pages};
 use shoal_arrow::walk::Walk;
 
-use super::checksums::verify_pages;
 use super::footer_cache;
 use super::memory::{ColumnPages, batch_rows, check_fit, measure};
 use super::row_count::with_counted_rows;
@@ -110,6 +110,10 @@ impl SanitizingReader {
             column.held_bytes(footer.map_or(0, |(rows, footer)| column.batch_bytes(range.start, footer, *rows)))
         };
         self.reserve(columns.iter().zip(&ranges).map(held_bytes).fold(0, u64::saturating_add))?;
+        if stored.iter().any(|range| has_lengths(range)) {
+            let footer = self.get_metadata(None).await?;
+            check_lengths(&footer, ranges.iter().map(|range| range.start).zip(&stored))?;
+        }
         Ok(stored)
     }
 
