@@ -20,6 +20,9 @@ pub const QUERY_DEPTH_MAX: usize = 256;
 /// How deep the expressions of queries that read each other may nest together. The optimizer merges them.
 pub const MERGED_DEPTH_MAX: usize = 4_000;
 
+/// How deep lambdas may nest. DataFusion rebuilds the body of a lambda for each one around it, in exponential time.
+pub const LAMBDA_DEPTH_MAX: usize = 10;
+
 /// How deep the expressions of a Spark plan may nest.
 pub const SPARK_EXPRESSION_DEPTH_MAX: usize = 1_000;
 
@@ -45,6 +48,7 @@ mod tests {
             ("an expression of SQL", EXPRESSION_DEPTH_MAX),
             ("a query", QUERY_DEPTH_MAX),
             ("the expressions of queries", MERGED_DEPTH_MAX),
+            ("lambdas", LAMBDA_DEPTH_MAX),
             ("an expression of Spark", SPARK_EXPRESSION_DEPTH_MAX),
             ("a plan of Spark", SPARK_PLAN_DEPTH_MAX),
             ("a JSON value", JSON_DEPTH_MAX),

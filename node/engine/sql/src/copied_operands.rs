@@ -136,7 +136,7 @@ impl CopyingDepth {
         }
         Err(Error::invalid(
             format!(
-                "comparisons of rows, ANY or ALL of subqueries, and recursive CTEs nest more than {COPYING_DEPTH_MAX} \
+                "comparisons of rows, ANY or ALL, and recursive CTEs nest more than {COPYING_DEPTH_MAX} \
                  levels deep"
             ),
             "compute the inner ones in CTEs of the outermost query",
@@ -179,7 +179,8 @@ fn copies_operand(expr: &Expr) -> bool {
         | Expr::Between { expr: row, .. }
         | Expr::InList { expr: row, .. }
         | Expr::InSubquery { expr: row, .. } => row_values(row).is_some(),
-        Expr::AnyOp { right, .. } | Expr::AllOp { right, .. } => matches!(**right, Expr::Subquery(_)),
+        Expr::AnyOp { compare_op: BinaryOperator::Eq, right, .. } => matches!(**right, Expr::Subquery(_)),
+        Expr::AnyOp { .. } | Expr::AllOp { .. } => true,
         _ => false,
     }
 }

@@ -17,12 +17,13 @@ use std::any::TypeId;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, Ident, LambdaFunction, LambdaFunctionParameter, LambdaSyntax, OneOrManyWithParens,
 };
-use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect};
+use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect, Precedence};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::limits::EXPRESSION_DEPTH_MAX;
+use crate::tree;
 use crate::walk::count_expressions;
 use crate::words::is_word;
 
@@ -125,6 +126,9 @@ impl Dialect for ShoalDialect {
             let name = parser.parse_identifier();
             return Some(name.and_then(|name| parser.parse_compound_expr(Expr::Identifier(name), Vec::new())));
         }
+        if is_word(&parser.peek_token_ref().token, "POSITION") && parser.peek_nth_token_ref(1).token == Token::LParen {
+            return Some(position(parser));
+        }
         let is_lambda = matches!(&parser.peek_token_ref().token, Token::Word(word) if word.keyword == Keyword::LAMBDA);
         let has_name = matches!(&parser.peek_nth_token_ref(1).token, Token::Word(_));
         (is_lambda && has_name && matches!(parser.peek_nth_token_ref(2).token, Token::Colon | Token::Comma))
@@ -157,6 +161,21 @@ impl Dialect for ShoalDialect {
             |right| Expr::BinaryOp { left: Box::new(left.clone()), op: BinaryOperator::PGExp, right: Box::new(right) };
         Some(parser.parse_subexpr(precedence).map(power))
     }
+}
+
+/// Parses `position(a IN b)` and `position(a, b)`. The parser would read `a` again for the second form, which takes
+/// exponential time if calls nest.
+fn position(parser: &mut Parser) -> Result<Expr, ParserError> {
+    let name = parser.parse_identifier()?;
+    parser.expect_token(&Token::LParen)?;
+    let first = parser.parse_subexpr(ShoalDialect.prec_value(Precedence::Between))?;
+    let call = if parser.consume_token(&Token::Comma) {
+        tree::call(&name.value, [first, parser.parse_expr()?])
+    } else {
+        parser.expect_keyword_is(Keyword::IN)?;
+        Expr::Position { expr: Box::new(first), r#in: Box::new(parser.parse_expr()?) }
+    };
+    parser.expect_token(&Token::RParen).map(|_| call)
 }
 
 /// Parses `lambda x, y: x + y`.
@@ -221,6 +240,14 @@ mod tests {
             ("user.name || user = 'x'", "(user.name || user) = 'x'"),
         ] {
             assert_eq!(structure(sql), structure(same), "{sql}");
+        }
+    }
+
+    #[test]
+    fn nested_positions_are_read_once() {
+        for form in ["position(@, 'a')", "POSITION(@ IN b || c)"] {
+            let sql = (0..30).fold("x".to_owned(), |inner, _| form.replace('@', &inner));
+            assert_eq!(structure(&sql), sql);
         }
     }
 

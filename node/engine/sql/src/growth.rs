@@ -11,8 +11,9 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
-use datafusion::sql::sqlparser::ast::{CaseWhen, Expr, GroupByExpr, Query, Select, Value, VisitorMut};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, CaseWhen, Expr, GroupByExpr, Query, Select, Value, VisitorMut};
 use shoal_arrow::typing_cost::TypingCost;
+use shoal_types::limits::LAMBDA_DEPTH_MAX;
 use shoal_types::{Error, Result};
 
 use crate::walk::{count_expressions, flow, walk};
@@ -21,10 +22,10 @@ use crate::{limits, tree};
 /// The most grouping sets of a `GROUP BY`, as in PostgreSQL. It allows a `CUBE` of 12 keys.
 const GROUPING_SETS_MAX: usize = 4_096;
 
-/// The limit of the planning budget. SQL needs it earlier, because each level doubles the time to build the plan.
-const LAMBDA_DEPTH_MAX: usize = 10;
+/// The most copies that DataFusion makes of an operand of `ANY` or `ALL` over a list.
+const QUANTIFIER_COPIES: usize = 5;
 
-/// Adds the typing barriers of a query, and refuses it if it has too many grouping sets or nested lambdas.
+/// Adds the typing barriers of a query, and refuses it if it has too many grouping sets, copies or lambdas.
 pub(crate) fn bound_growth(query: &mut Query) -> Result<()> {
     walk(query, &mut GrowthVisitor::default())
 }
@@ -36,6 +37,9 @@ struct GrowthVisitor {
     /// For each open expression and query, where the costs of its children begin.
     starts: Vec<usize>,
     open_lambdas: usize,
+    open_quantifiers: u32,
+    /// The copies that nested quantifiers make of expressions.
+    copies: usize,
 }
 
 impl VisitorMut for GrowthVisitor {
@@ -66,11 +70,16 @@ impl VisitorMut for GrowthVisitor {
             let what = format!("lambdas nest more than {LAMBDA_DEPTH_MAX} levels deep");
             return ControlFlow::Break(Error::invalid(what, "compute the inner ones as columns, or use unnest"));
         }
-        ControlFlow::Continue(())
+        self.open_quantifiers += u32::from(is_copying_quantifier(expr));
+        if self.open_quantifiers > 1 {
+            self.copies = self.copies.saturating_add(QUANTIFIER_COPIES.saturating_pow(self.open_quantifiers));
+        }
+        flow(limits::check_expressions(self.copies))
     }
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<Error> {
         self.open_lambdas -= usize::from(matches!(expr, Expr::Lambda(_)));
+        self.open_quantifiers -= u32::from(is_copying_quantifier(expr));
         let start = self.starts.pop().unwrap_or(0);
         let children = &self.costs[start..];
         let (cost, guarded) = match expr {
@@ -85,6 +94,14 @@ impl VisitorMut for GrowthVisitor {
         self.costs.truncate(start);
         self.costs.push(cost);
         ControlFlow::Continue(())
+    }
+}
+
+fn is_copying_quantifier(expr: &Expr) -> bool {
+    match expr {
+        Expr::AnyOp { compare_op: BinaryOperator::Eq, .. } => false,
+        Expr::AnyOp { right, .. } | Expr::AllOp { right, .. } => !matches!(**right, Expr::Subquery(_)),
+        _ => false,
     }
 }
 

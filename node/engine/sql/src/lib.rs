@@ -23,7 +23,7 @@
 //! | `keyword_names` | lets columns have the names of keywords that SQL does not reserve |
 //! | `syntax_error`, `foreign_clauses` | explain why a text does not parse |
 //! | `limits` | bounds the depth and size of a statement |
-//! | `copied_operands`, `growth` | keep rewrites and planning from growing exponentially |
+//! | `copied_operands`, `function_aliases`, `growth` | keep rewrites and planning from growing exponentially |
 //! | `chains` | balances long chains of `AND`, `OR` and `UNION` |
 //! | `unsupported` | rewrites or refuses clauses that DataFusion would ignore |
 //! | `null_treatment` | gives `IGNORE NULLS` to the call that it belongs to |
@@ -58,6 +58,7 @@ mod dialect;
 mod duration;
 mod exact_arithmetic;
 mod foreign_clauses;
+mod function_aliases;
 mod function_list;
 mod growth;
 mod hidden_columns;
@@ -97,6 +98,7 @@ pub use desugar::desugar;
 pub use dialect::ShoalDialect;
 pub use duration::duration_us;
 pub use exact_arithmetic::{has_exact_arithmetic, make_counts_signed, mark_exact_arithmetic, unmark_exact_arithmetic};
+pub use function_aliases::resolve_nested_aliases;
 pub use function_list::{is_rewritten_function, rewritten_functions};
 pub use hidden_columns::{APPEND_COLUMN, AT_COLUMN, HIDDEN_KEY, HiddenColumns};
 pub use limits::STACK_BYTES;

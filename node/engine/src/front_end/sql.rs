@@ -26,7 +26,8 @@ use shoal_sql::{
     Session, SqlDialect, StatementKind, TEMPORARY_TABLE, TableAction, TableRef, TargetDefinition, Views, bind_names,
     bind_pivot_values, bind_session_functions, desugar, has_exact_arithmetic, has_samples, inline_views,
     make_counts_signed, mark_common_types, mark_decimal_literals, mark_exact_arithmetic, needs_session,
-    parse_table_statement, parse_with, setting_statement_tag, table_refs, unmark_exact_arithmetic,
+    parse_table_statement, parse_with, resolve_nested_aliases, setting_statement_tag, table_refs,
+    unmark_exact_arithmetic,
 };
 use shoal_tables::table::{PathReference, ReadOptions};
 use shoal_types::{Error, JobTerms, PlannerVersion, QuerySource, Result};
@@ -260,6 +261,7 @@ impl SqlQuery {
         }
         let is_aggregate = &|name: &str| session.aggregate_functions().contains_key(name);
         bind_names(&mut statement, &columns, is_aggregate).map_err(external)?;
+        resolve_nested_aliases(&mut statement, session).map_err(external)?;
         Ok(statement)
     }
 

@@ -18,7 +18,7 @@ use shoal_arrow::error::external;
 use shoal_optimizer::{CompareFloats, analyze, check_arithmetic, compute_in_zone, depends_on_zone, volatile};
 use shoal_sql::{
     ColumnsByTable, RowAction, RuleExpression, RuleUse, SessionSettings, TARGET_TABLE, bind_names, desugar,
-    mark_common_types, mark_decimal_literals,
+    mark_common_types, mark_decimal_literals, resolve_nested_aliases,
 };
 use shoal_types::PlannerVersion;
 
@@ -62,6 +62,7 @@ impl RuleCompiler {
         settings.apply_zone(&mut query).map_err(external)?;
         desugar(&mut query).map_err(external)?;
         bind_names(&mut query, &self.columns, &|_| false).map_err(external)?;
+        resolve_nested_aliases(&mut query, &self.state).map_err(external)?;
         // Rules need no planner version: they are stored in Spark's SQL, which has these common types too.
         mark_common_types(&mut query, false).map_err(external)?;
         mark_decimal_literals(&mut query, &|_| false).map_err(external)?;

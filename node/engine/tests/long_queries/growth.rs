@@ -166,6 +166,20 @@ async fn sixty_nested_casts_are_answered() {
     }
 }
 
+/// The name that DataFusion gives such a call would double with each level.
+#[tokio::test]
+async fn forty_nested_calls_by_aliases_are_answered() {
+    let mesh = mesh();
+    for (form, innermost, expected) in [
+        ("list_cat(@, [x])", "[y]", "41"),
+        ("list_append(@, x)", "[x]", "41"),
+        ("list_transform(@, e -> e + 1)", "[x, y]", "2"),
+    ] {
+        let sql = format!("SELECT len({}) FROM t WHERE x = 2", nested(form, 40, innermost));
+        assert_eq!(mesh.lines(&sql).await, [expected], "{form}");
+    }
+}
+
 #[tokio::test]
 #[ignore = "slow: casts between other operators"]
 async fn nested_casts_grow_linearly() {
@@ -312,6 +326,8 @@ async fn what_is_exponential_by_definition_is_refused_with_its_cause() {
         (format!("SELECT {} FROM t", nested("((@, y) < (true, 1))", 30, "true")), "levels deep"),
         (format!("SELECT {} FROM t", nested("(x, y) IN (SELECT x, y FROM t WHERE @)", 30, "true")), "levels deep"),
         (format!("FROM t WHERE {}", nested("x >= ALL (SELECT x FROM t WHERE @)", 30, "true")), "levels deep"),
+        (format!("SELECT {} FROM t", nested("(@ < ALL ([true]))", 30, "x > 1")), "levels deep"),
+        (format!("SELECT {} FROM t", nested("(true = ALL ([@]))", 6, &format!("x IN ({})", keys(100)))), "expressions"),
         (format!("FROM t{}", " PIVOT (sum(x) FOR y IN (1))".repeat(5_000)), "levels"),
         (format!("SELECT {} FROM t", nested("list_transform([1], e -> e + @)[1]", 24, "x")), "lambdas nest"),
         (nested(recursive, 30, "FROM t"), "levels deep"),

@@ -10,6 +10,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 use shoal_arrow::error::external;
 use shoal_arrow::walk::{Walk, WalkPlan};
 use shoal_types::Error;
+use shoal_types::limits::LAMBDA_DEPTH_MAX;
 
 /// The budget of a plan. A step is the comparison of two names.
 const STEPS_MAX: u64 = 1_000_000_000;
@@ -18,9 +19,6 @@ const STEPS_MAX: u64 = 1_000_000_000;
 const OPERATOR_STEPS: u64 = 5_000;
 const EXPRESSION_STEPS: u64 = 300;
 const PRINT_STEPS: u64 = 10;
-
-/// DataFusion rebuilds the body of a lambda for each lambda around it, which takes exponential time.
-const LAMBDA_DEPTH_MAX: usize = 10;
 
 /// Fails if a plan exceeds the budget. It stops counting there, so parts that a plan shares may multiply to any size.
 pub(super) fn within_budget(plan: LogicalPlan) -> DfResult<LogicalPlan> {
