@@ -111,6 +111,17 @@ fn a_bucket_with_versions_keeps_nothing_of_a_purged_table_under_any_of_its_names
             create("j")
         ),
         format!("{}; BEGIN; DELETE FROM crm.l; ALTER TABLE crm.l RENAME TO m; COMMIT; VACUUM crm.m PURGE", create("l")),
+        // A rename onto a name in use copies the table.
+        format!(
+            "{}; ALTER TABLE crm.n RENAME TO o; CREATE TABLE crm.p (x INT);
+             BEGIN; DROP TABLE crm.p; ALTER TABLE crm.o RENAME TO p; COMMIT; DELETE FROM crm.p; VACUUM crm.p PURGE",
+            create("n")
+        ),
+        format!(
+            "{}; CREATE TABLE crm.r (x INT);
+             BEGIN; DROP TABLE crm.r; ALTER TABLE crm.q RENAME TO r; COMMIT; DROP TABLE crm.r PURGE",
+            create("q")
+        ),
         format!("{}; DROP TABLE crm.e; UNDROP TABLE crm.e; ALTER TABLE crm.e RENAME TO people", create("e")),
     ] {
         sql(peer, &[], &script);
@@ -119,4 +130,28 @@ fn a_bucket_with_versions_keeps_nothing_of_a_purged_table_under_any_of_its_names
         peer.ok(&command);
     }
     assert_eq!(files_with_email(mesh.dir.path()), [""; 0].map(PathBuf::from));
+}
+
+#[test]
+fn a_purge_names_the_table_that_has_its_history_since_a_swap() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let script = format!(
+        "CREATE TABLE crm.a AS SELECT '{EMAIL}' AS email; CREATE TABLE crm.people AS SELECT 'bo@b.org' AS email;
+         BEGIN; ALTER TABLE crm.a RENAME TO t; ALTER TABLE crm.people RENAME TO a; ALTER TABLE crm.t RENAME TO people;
+         COMMIT; ALTER TABLE crm.a SET SCHEMA archive; DELETE FROM crm.people"
+    );
+    sql(peer, &[], &script);
+    // The first purge deletes the entry that has recorded the swap.
+    for _ in 0..2 {
+        assert!(peer.fails(1, &["sql", "VACUUM crm.people PURGE"]).contains("say VACUUM archive.a PURGE"));
+    }
+    assert!(sql(peer, &[], "FROM archive.a VERSION AS OF 0").contains(EMAIL));
+
+    sql(peer, &[], "VACUUM archive.a PURGE");
+    for command in recipe() {
+        peer.ok(&command);
+    }
+    assert_eq!(files_with_email(mesh.dir.path()), [""; 0].map(PathBuf::from));
+    assert_eq!(sql(peer, &[], "FROM archive.a"), "email\nbo@b.org\n");
 }

@@ -29,6 +29,7 @@
 //! | `stream_source` | gives a stream the files of a snapshot, and of later versions |
 //! | `compaction`, `log_cleanup` | choose small files to join, and delete old entries |
 //! | `origin` | tells how a table was created, also after a cleanup |
+//! | `purge`, `former_names` | delete all earlier versions, also under the names that a table has had |
 //! | `folder_walk` | lists a folder without its large subfolders |
 //! | `contents`, `vacuum` | tell a table's files from others, and delete the unused ones |
 //! | `drop_table`, `trash`, `replaced_table`, `undrop` | drop tables, keep them for a time, and bring them back |
@@ -54,6 +55,7 @@ mod drop_table;
 mod field_ids;
 mod file_tuning;
 mod folder_walk;
+mod former_names;
 mod history;
 mod intent;
 mod joint_commit;
@@ -102,6 +104,7 @@ pub use data_file::{DataFile, NewFile};
 pub use drop_table::DropEnd;
 pub use file_tuning::FileTuning;
 pub use folder_walk::walk_folder;
+pub use former_names::{FormerName, Leftover};
 pub use history::{AsOf, HistoryEntry};
 pub use joint_commit::{JointPart, JointVersion, commit_jointly};
 pub use key_checks::{CommitCheck, KeyVerdict};

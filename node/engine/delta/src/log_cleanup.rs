@@ -50,6 +50,7 @@ impl DeltaLog {
         let end = kept.min(first + DELETED_VERSIONS_MAX);
         let wanted: Vec<_> = (first..end).flat_map(|at| ENDINGS.map(|ending| (at, ending))).collect();
         let files: Vec<_> = self.probe(wanted).try_collect().await?;
+        let deleted = self.listing_of(files.into_iter().flatten().collect());
         // After a drop they may be those of another table.
         if !self.exists(&snapshot.anchor).await? {
             return Ok(true);
@@ -57,8 +58,9 @@ impl DeltaLog {
         if first == 0 {
             self.keep_origin(snapshot).await?;
         }
+        self.save_former_names(&deleted).await?;
         // One by one and oldest first, as `LogAnchor` requires.
-        for file in files.iter().flatten() {
+        for file in deleted.files.iter() {
             self.store.remove(file).await?;
         }
         Ok(end == kept)

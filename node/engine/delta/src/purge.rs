@@ -2,13 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use shoal_types::{Error, Result};
 
 use crate::checkpoint::encode_state;
 use crate::contents::{is_change_data, is_in_log, is_named_like_data, is_staged};
-use crate::rename::RENAME_OPERATION;
-use crate::{DeltaLog, Snapshot};
+use crate::{DeltaLog, FormerName, Leftover, Snapshot};
 
 /// With these features a log holds files that a purge would miss, or must not delete.
 const UNPURGEABLE_FEATURES: [&str; 2] = ["checkpointProtection", "v2Checkpoint"];
@@ -28,16 +26,17 @@ impl DeltaLog {
         ))
     }
 
-    /// Has the store forget what it keeps of the table under the names that its log knows from renames.
-    pub async fn purge_former_names(&self) -> Result<()> {
-        let history = self.history(usize::MAX).await?;
-        let renames = history.iter().filter(|entry| entry.operation == RENAME_OPERATION);
-        let parameters = renames.filter_map(|entry| serde_json::from_str::<Value>(&entry.parameters).ok());
-        let folders: BTreeSet<String> = parameters.filter_map(|it| Some(it["from"].as_str()?.to_owned())).collect();
-        for folder in folders {
-            Self::new(self.store.clone(), &folder).purge_deleted_files().await?;
+    /// Deletes what the table has left under its former names, except in the histories of other tables. Returns the names.
+    pub async fn purge_former_names(&self) -> Result<BTreeSet<FormerName>> {
+        let names = self.former_names().await?;
+        for FormerName { folder, leftover } in &names {
+            let former = Self::new(self.store.clone(), folder);
+            if let Leftover::Dropped(id) = leftover {
+                former.purge_drop(id).await?;
+            }
+            former.purge_deleted_files().await?;
         }
-        Ok(())
+        Ok(names)
     }
 
     /// Has the store forget the files that tables have deleted from this folder, and from its trash.
@@ -70,8 +69,11 @@ impl DeltaLog {
             return Err(overtaken());
         }
         self.keep_origin(&table).await?;
+        let earlier = listing.versioned(|_| true).filter(|(at, _)| *at < version).map(|(_, file)| file.clone());
+        let earlier = self.listing_of(earlier.collect());
+        self.save_former_names(&earlier).await?;
         // One by one and oldest first, as `LogAnchor` requires.
-        for (_, file) in listing.versioned(|_| true).filter(|(at, _)| *at < version) {
+        for file in earlier.files.iter().chain(self.history_mark_in(&listing)) {
             self.store.remove(file).await?;
         }
         self.purge_deleted_files().await

@@ -176,6 +176,14 @@ impl DeltaLog {
         Ok(has_purged)
     }
 
+    /// Deletes the table that the drop `id` has put into the trash, if it is still there.
+    pub(crate) async fn purge_drop(&self, id: &str) -> Result<()> {
+        for entry in self.trash_entries().await?.iter().filter(|entry| entry.is_of_drop(id)) {
+            entry.purge_for(self).await?;
+        }
+        Ok(())
+    }
+
     /// Where the table goes when it is dropped, each with its name there: beside its folder, or else into it.
     pub fn trashes(&self) -> Vec<(Trash, &str)> {
         let places = self.parent_and_name().into_iter().chain([(self.folder(), "")]);

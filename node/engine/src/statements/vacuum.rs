@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use arrow::array::{Int64Array, StringArray};
 use shoal_arrow::wall_clock;
-use shoal_delta::{Isolation, Transaction};
+use shoal_delta::{FormerName, Isolation, Leftover, Transaction};
 use shoal_ports::StoredFile;
+use shoal_sql::TableName;
 use shoal_types::{Error, ErrorCode, JobPlan, Result};
 use uuid::Uuid;
 
 use super::request::{StatementRequest, batch};
 use super::undrop::delete_expired;
-use crate::catalog::CatalogTable;
 use crate::catalog::scratch::scratch_root;
+use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
 
 pub(super) async fn plan(
     request: &StatementRequest<'_>,
@@ -61,7 +62,7 @@ pub(super) async fn purge(request: &StatementRequest<'_>) -> Result<JobPlan> {
     let CatalogTable { log, snapshot } = request.catalog.table(request.name).await?;
     snapshot.check_writable(false)?;
     log.check_purgeable(&snapshot)?;
-    log.purge_former_names().await?;
+    let former_names = log.purge_former_names().await?;
     let files = log.unreferenced_files(&snapshot, 0, wall_clock::expiry_ms()).await?;
     // Some may belong to writes under way. A change of metadata conflicts with all of those, so none commits without
     // its files. It must follow this listing, so it does not share an id with an earlier plan of the statement.
@@ -74,7 +75,37 @@ pub(super) async fn purge(request: &StatementRequest<'_>) -> Result<JobPlan> {
     // Transactions have written statistics to their hidden folders.
     let scratch = scratch_root(log.folder(), &request.catalog.planning.caller());
     request.catalog.store()?.purge(&scratch, |_| true).await?;
+    for FormerName { folder, leftover } in &former_names {
+        if let Leftover::History(mark) = leftover
+            && let Some(holder) = find_history(request.catalog, folder, mark).await?
+        {
+            return Err(Error::invalid(
+                format!(
+                    "{} is purged, but a rename has left its earlier versions in the history of {holder}",
+                    request.name
+                ),
+                format!("say VACUUM {} PURGE too, which ends time travel in that table", holder.as_sql()),
+            ));
+        }
+    }
+    log.forget_former_names().await?;
     list_files(request, &files)
+}
+
+/// Returns the table whose history has this mark. It was in `folder`, and may have been renamed since.
+async fn find_history(catalog: &Catalog<'_>, folder: &str, mark: &str) -> Result<Option<TableName>> {
+    let mut candidates = vec![folder.to_owned()];
+    for schema in catalog.folders("").await? {
+        let tables = catalog.entries_in(&schema).await?.into_iter();
+        let tables = tables.filter(|(_, entry)| matches!(entry, CatalogEntry::Table(_)));
+        candidates.extend(tables.map(|(name, _)| format!("{schema}/{name}")));
+    }
+    for candidate in candidates {
+        if catalog.stored_log(&candidate)?.history_mark().await?.as_deref() == Some(mark) {
+            return Ok(Some(TableName::of_folder(&candidate)));
+        }
+    }
+    Ok(None)
 }
 
 fn list_files(request: &StatementRequest<'_>, files: &[StoredFile]) -> Result<JobPlan> {

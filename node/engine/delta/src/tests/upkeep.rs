@@ -115,6 +115,18 @@ async fn a_cleanup_that_fails_at_any_call_leaves_the_table_whole_and_is_finished
 }
 
 #[tokio::test]
+async fn a_former_name_outlasts_the_entry_of_its_rename() {
+    let (table, start_ms) = Table::with_versions(110).await;
+    let info =
+        json!({ "timestamp": start_ms + 7, "operation": "RENAME TABLE", "operationParameters": { "from": "b/s" } });
+    table.store.put(&table.log.entry_name(7), json!({ "commitInfo": info }).to_string());
+    let former = [crate::FormerName { folder: "b/s".into(), leftover: crate::Leftover::Nothing }].into();
+    assert_eq!(table.log.former_names().await.as_ref(), Ok(&former));
+    table.clean(i64::MAX).await;
+    assert_eq!((table.log_shape().await.0, table.log.former_names().await), (100, Ok(former)));
+}
+
+#[tokio::test]
 async fn one_entry_with_a_wrong_time_expires_no_other() {
     let (table, born_ms) = Table::with_versions(400).await;
     table.put_entry(200, 5);

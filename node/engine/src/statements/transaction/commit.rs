@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use shoal_delta::{DecidingStep, Isolation, JointPart, JointVersion, PreparedCommit, Transaction};
-use shoal_sql::{OpenTransaction, TableName};
+use shoal_delta::{
+    DecidingStep, FormerName, Isolation, JointPart, JointVersion, Leftover, PreparedCommit, Transaction,
+};
+use shoal_sql::{NameChange, OpenTransaction, StoredKind, TableName};
 use shoal_types::{Error, ErrorClass, Result, is_remote_url, wire};
 use uuid::Uuid;
 
@@ -367,6 +369,9 @@ impl<'a> Committer<'a> {
                 let mut transaction = Transaction::new(id, operation, replaced, Isolation::Replaces);
                 transaction.awaits_decision = awaits_decision;
                 log.prepare_clone(&mut transaction, replaced, (&source.log, &source.snapshot)).await?;
+                if let Some(old) = self.transaction.changes.names.get(home) {
+                    transaction.record_former_names(&self.former_names(home, old).await?);
+                }
                 let rows = [("numInsertedRows", &transaction.restored), ("numDeletedRows", &transaction.removed)];
                 let metrics = BTreeMap::from(rows.map(|(key, files)| (key.to_owned(), rows_in(files).unsigned_abs())));
                 PreparedStep::Commit(Box::new(PreparedCommit { transaction, metrics, read_partitions: None }))
@@ -408,6 +413,17 @@ impl<'a> Committer<'a> {
             StepAction::CreateSchema => PreparedStep::CreateSchema,
             StepAction::DropSchema => PreparedStep::Remove(format!("{folder}/{SCHEMA_FILE}")),
         })
+    }
+
+    /// Returns the former names of a stored table that is renamed by a copy. `old` is what becomes of its `folder`.
+    async fn former_names(&self, folder: &str, old: &NameChange) -> Result<BTreeSet<FormerName>> {
+        let (log, id) = (self.catalog.stored_log(folder)?, self.id_at(folder));
+        let (mut names, leftover) = match old.now {
+            Some((StoredKind::Table, _)) => (BTreeSet::new(), Leftover::History(log.mark_history(&id).await?)),
+            _ => (log.former_names().await?, Leftover::Dropped(id)),
+        };
+        names.insert(FormerName { folder: folder.to_owned(), leftover });
+        Ok(names)
     }
 
     async fn join_pending(&self, base: &CatalogTable, last: &str, step: &Step) -> Result<Box<PreparedCommit>> {
@@ -535,7 +551,11 @@ impl<'a> Committer<'a> {
     }
 
     fn id_of(&self, step: &Step) -> String {
-        uuid_of(&[&self.digest, step.folder.as_bytes()].concat())
+        self.id_at(&step.folder)
+    }
+
+    fn id_at(&self, folder: &str) -> String {
+        uuid_of(&[&self.digest, folder.as_bytes()].concat())
     }
 }
 
