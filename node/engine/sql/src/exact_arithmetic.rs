@@ -24,7 +24,7 @@ use crate::binder::normalize_name;
 use crate::common_types::{mark, marked_operand};
 use crate::postgres::TypedRewrite;
 use crate::table_statement::{cast, text};
-use crate::walk::{any_expression, rewrite_expressions, walk};
+use crate::walk::{any_expression, rewrite_expressions, walk_uncancelled};
 use crate::{RowAction, tree};
 
 /// The functions that give a BIGINT UNSIGNED.
@@ -166,7 +166,7 @@ impl CountNames {
         }
         let mut names = Self(Some(HashSet::new()));
         // This visitor has no errors.
-        let _ = walk(statement, &mut names);
+        let _ = walk_uncancelled(statement, &mut names);
         names
     }
 

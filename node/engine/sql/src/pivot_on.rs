@@ -19,7 +19,7 @@ use shoal_types::{Error, Result};
 
 use crate::dialect::ShoalDialect;
 use crate::table_statement::cast;
-use crate::walk::{flow, walk};
+use crate::walk::{flow, walk, walk_uncancelled};
 use crate::words::is_word;
 use crate::{limits, tree};
 
@@ -144,7 +144,7 @@ fn has_open_pivot(node: &mut impl ast::VisitMut) -> bool {
         }
     }
     let mut finder = Finder(false);
-    walk(node, &mut finder).is_ok() && finder.0
+    walk_uncancelled(node, &mut finder).is_ok() && finder.0
 }
 
 fn as_text(column: Expr) -> Expr {

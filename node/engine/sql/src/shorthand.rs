@@ -20,6 +20,7 @@ use datafusion::common::DataFusionError;
 use datafusion::sql::parser::{DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use shoal_arrow::cancellation::check_cancelled;
 use shoal_arrow::error::parser_stop;
 
 use crate::dialect::ShoalDialect;
@@ -38,7 +39,9 @@ const CLAUSES_AFTER_FROM: [&str; 5] = ["WHERE", "GROUP", "HAVING", "WINDOW", "QU
 /// Parses statements, and refuses those past the limits. Call it within [`limits::with_stack_for`].
 pub(crate) fn parse_statements(sql: &str, parameters: &Parameters) -> shoal_types::Result<VecDeque<Statement>> {
     let parse = |sql: &str| {
+        check_cancelled()?;
         let parser = DFParserBuilder::new(tokenize(sql, parameters)?).with_recursion_limit(limits::PARSER_DEPTH_MAX);
+        check_cancelled()?;
         parser.with_dialect(&ShoalDialect).build()?.parse_statements()
     };
     let mut statements =

@@ -10,10 +10,18 @@ use datafusion::sql::sqlparser::ast::{
     self, Expr, GroupByExpr, Ident, ObjectName, OrderBy, OrderByExpr, Query, Select, Statement, TableFactor,
     ValueWithSpan, Visit, VisitMut, VisitorMut,
 };
+use shoal_arrow::cancellation::check_cancelled;
+use shoal_arrow::error::planning_error;
 use shoal_types::{Error, Result};
 
-/// Applies a visitor to a node and all below it, up to the visitor's first error.
+/// Applies a visitor to a node and all below it, up to the visitor's first error. Cancelled work begins no walk.
 pub(crate) fn walk(node: &mut impl VisitMut, visitor: &mut dyn VisitorMut<Break = Error>) -> Result<()> {
+    check_cancelled().map_err(planning_error)?;
+    walk_uncancelled(node, visitor)
+}
+
+/// Like [`walk`], for a caller that cannot pass on an error.
+pub(crate) fn walk_uncancelled(node: &mut impl VisitMut, visitor: &mut dyn VisitorMut<Break = Error>) -> Result<()> {
     let mut erased = ErasedVisitor { visitor, error: None };
     let _ = node.visit(&mut erased);
     erased.error.map_or(Ok(()), Err)
@@ -67,7 +75,7 @@ pub(crate) fn flow(checked: Result<()>) -> ControlFlow<Error> {
 /// Calls `rewrite` for each expression, children first.
 pub(crate) fn rewrite_expressions(node: &mut impl VisitMut, mut rewrite: impl FnMut(&mut Expr)) {
     // This visitor has no errors.
-    let _ = walk(node, &mut ExpressionRewriter(&mut rewrite));
+    let _ = walk_uncancelled(node, &mut ExpressionRewriter(&mut rewrite));
 }
 
 struct ExpressionRewriter<'a>(&'a mut dyn FnMut(&mut Expr));

@@ -23,7 +23,7 @@ use super::grouping::{self, IsAggregate};
 use super::scope::{self, Scope};
 use super::{Binder, NamePriority};
 use crate::tree;
-use crate::walk::{any_expression, rewrite_expressions, walk};
+use crate::walk::{any_expression, rewrite_expressions, walk, walk_uncancelled};
 
 /// The aliases of a bound select list that have the name of an input column.
 pub(super) struct ShadowingAliases {
@@ -126,7 +126,7 @@ fn follows_from_outputs(key: &Expr, select: &Select) -> bool {
             ControlFlow::Continue(())
         }
     }
-    walk(&mut rest, &mut Remover(&outputs)).is_ok()
+    walk_uncancelled(&mut rest, &mut Remover(&outputs)).is_ok()
         && !any_expression(&rest, |part| matches!(part, Expr::Identifier(_) | Expr::CompoundIdentifier(_)))
 }
 

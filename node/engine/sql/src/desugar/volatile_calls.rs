@@ -19,7 +19,7 @@ use shoal_types::{Error, Result};
 
 use crate::macros::PythonFunction;
 use crate::tree::call;
-use crate::walk::{rewrite_expressions, visit_expressions, walk};
+use crate::walk::{rewrite_expressions, visit_expressions, walk, walk_uncancelled};
 
 const VOLATILE: [&str; 3] = ["random", "rand", "uuid"];
 
@@ -135,7 +135,7 @@ fn tables_read(query: &mut Query) -> Vec<Ident> {
 
     let mut names = Names(Vec::new());
     // This visitor has no errors.
-    let _ = walk(query, &mut names);
+    let _ = walk_uncancelled(query, &mut names);
     names.0
 }
 

@@ -13,7 +13,7 @@ use shoal_types::Error;
 use crate::binder::normalize_name;
 use crate::common_types::marked_operand;
 use crate::tree;
-use crate::walk::{any_expression, walk};
+use crate::walk::{any_expression, walk_uncancelled};
 
 pub(super) struct BareCalls {
     functions: &'static [&'static str],
@@ -25,7 +25,7 @@ impl BareCalls {
     pub(super) fn of(statement: &mut Statement, functions: &'static [&'static str]) -> Self {
         let mut calls = Self { functions, names: HashSet::new() };
         // This visitor has no errors.
-        let _ = walk(statement, &mut calls);
+        let _ = walk_uncancelled(statement, &mut calls);
         calls
     }
 

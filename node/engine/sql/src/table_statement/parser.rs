@@ -90,6 +90,10 @@ pub fn parse_table_statement(sql: &str, parameters: &Parameters) -> Result<Optio
 pub(crate) fn is_for_script(sql: &str) -> bool {
     const BEFORE_NAME: [&str; 10] =
         ["CREATE", "DROP", "OR", "REPLACE", "TEMP", "TEMPORARY", "TABLE", "VIEW", "IF NOT EXISTS", "IF EXISTS"];
+    // Every statement of a script is asked several times, and most are long queries or inserts.
+    if !leading_words(sql, 1).first().is_some_and(|(word, _)| ["CREATE", "DROP"].contains(&word.as_str())) {
+        return false;
+    }
     let Ok(tokens) = tokenize(sql, &Parameters::default()) else { return false };
     let mut parser = StatementParser::new(tokens, &Parameters::default());
     let words: Vec<&str> = BEFORE_NAME.into_iter().filter(|words| parser.take(words)).collect();
