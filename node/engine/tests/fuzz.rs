@@ -49,3 +49,11 @@ targets! {
     spark_sql: texts::spark_sql, texts::spark_seeds, Text, 500;
     patterns: texts::patterns, texts::pattern_seeds, Text, 20;
 }
+
+/// Long runs have found these inputs. The `parquet` crate or DataFusion took each for a bug of its own.
+#[test]
+fn damaged_parquet_pages_are_blamed_on_the_file() {
+    files::parquet(include_bytes!("fuzz/found/long-levels.parquet"));
+    files::parquet(include_bytes!("fuzz/found/index-past-rows.parquet"));
+    files::appended_rows(include_bytes!("fuzz/found/short-page.append"));
+}

@@ -22,7 +22,7 @@ use parquet::file::metadata::{
 use parquet::file::reader::ChunkReader;
 
 use self::schema_check::check_schema;
-use crate::parquet_pages::check_file_lengths;
+use crate::parquet_pages::check_file_pages;
 
 /// Reads the footer of a file that is in memory or on disk.
 pub fn read_footer(file: &impl ChunkReader, page_index: PageIndexPolicy) -> Result<ParquetMetaData> {
@@ -33,10 +33,10 @@ pub fn read_footer(file: &impl ChunkReader, page_index: PageIndexPolicy) -> Resu
     check_extents(&footer, file.len()).map(|()| footer)
 }
 
-/// Like [`read_footer`], for a reader of Arrow batches. It also checks the lengths of strings.
+/// Like [`read_footer`], for a reader of Arrow batches. It also checks the pages.
 pub fn read_arrow_footer(file: &Bytes, options: ArrowReaderOptions) -> Result<ArrowReaderMetadata> {
     let footer = read_footer(file, options.column_index_policy())?;
-    check_file_lengths(&footer, file)?;
+    check_file_pages(&footer, file)?;
     ArrowReaderMetadata::try_new(Arc::new(footer), options)
 }
 

@@ -1,36 +1,18 @@
-//! Reads the headers of Parquet pages, and verifies their checksums, where the writer stored them.
+//! Checks the pages of Parquet files before they are decoded: their headers, and their checksums where there are any.
 
+mod header;
 mod lengths;
+mod offsets;
+mod panics;
 
-use bytes::Bytes;
 use parquet::errors::{ParquetError, Result as ParquetResult};
 
-pub use self::lengths::{check_file_lengths, check_lengths, has_lengths};
-use crate::thrift::{Thrift, WireType};
-
-/// A Thrift field of type `i32` whose id follows that of the field before.
-const NEXT_I32: u8 = 0x15;
-
-/// The numbers of two kinds of pages.
-const DICTIONARY_PAGE: u32 = 2;
-const DATA_PAGE_V2: u32 = 3;
-
-/// The numbers of the encodings `DELTA_LENGTH_BYTE_ARRAY` and `DELTA_BYTE_ARRAY`.
-const ENCODINGS_WITH_LENGTHS: [u32; 2] = [6, 7];
-
-/// A page as it is stored, and what its header claims.
-pub struct StoredPage<'a> {
-    /// Whether it holds a column's dictionary, and not its rows.
-    pub is_dictionary: bool,
-    /// Its size once it is decompressed.
-    pub unpacked_bytes: u32,
-    /// The number of its values, NULLs included.
-    pub values: u32,
-    has_lengths: bool,
-    checksum: Option<u32>,
-    /// What follows its header.
-    pub bytes: &'a [u8],
-}
+pub use self::header::StoredPage;
+use self::header::read_page;
+pub use self::lengths::{check_file_pages, check_lengths};
+pub use self::offsets::PageOffsets;
+pub use self::panics::{guarded_batches, guarded_stream};
+use crate::thrift::Thrift;
 
 /// Returns the pages with which a range begins.
 pub fn pages(range: &[u8]) -> impl Iterator<Item = StoredPage<'_>> {
@@ -38,13 +20,13 @@ pub fn pages(range: &[u8]) -> impl Iterator<Item = StoredPage<'_>> {
     std::iter::from_fn(move || read_page(&mut rest))
 }
 
-/// Verifies ranges that begin with a page. Other ranges, such as indexes, pass.
-pub fn verify_pages(ranges: &[Bytes]) -> ParquetResult<()> {
-    for range in ranges {
-        for page in pages(range) {
-            if page.checksum.is_some_and(|checksum| checksum != crc32(page.bytes)) {
-                return Err(ParquetError::General("a page fails its checksum, so the file is damaged".into()));
-            }
+/// Fails unless a range consists of whole pages with the right checksums. [`pages`] then returns all of them.
+pub fn verify_pages(range: &[u8]) -> ParquetResult<()> {
+    let mut rest = Thrift(range);
+    while !rest.0.is_empty() {
+        let page = read_page(&mut rest).ok_or_else(|| ParquetError::General("a page's header is damaged".into()))?;
+        if page.checksum.is_some_and(|checksum| checksum != crc32(page.bytes)) {
+            return Err(ParquetError::General("a page fails its checksum, so the file is damaged".into()));
         }
     }
     Ok(())
@@ -54,26 +36,6 @@ fn crc32(bytes: &[u8]) -> u32 {
     let mut crc = flate2::Crc::new();
     crc.update(bytes);
     crc.sum()
-}
-
-fn read_page<'a>(rest: &mut Thrift<'a>) -> Option<StoredPage<'a>> {
-    let (kind, unpacked_bytes, bytes) = (next_i32(rest)?, next_i32(rest)?, next_i32(rest)?);
-    let checksum = next_i32(rest);
-    // The header of each kind of page follows, and begins with the number of values.
-    let mut header = Thrift(rest.0.get(1..)?);
-    let mut fields = std::iter::from_fn(|| next_i32(&mut header));
-    let values = fields.next().unwrap_or(0);
-    // In version 2, the numbers of NULLs and rows come before the encoding.
-    let encoding = fields.nth(if kind == DATA_PAGE_V2 { 2 } else { 0 });
-    let has_lengths = encoding.is_some_and(|encoding| ENCODINGS_WITH_LENGTHS.contains(&encoding));
-    rest.skip(WireType::Struct)?;
-    let (is_dictionary, bytes) = (kind == DICTIONARY_PAGE, rest.take(bytes.into())?);
-    Some(StoredPage { is_dictionary, unpacked_bytes, values, has_lengths, checksum, bytes })
-}
-
-fn next_i32(rest: &mut Thrift<'_>) -> Option<u32> {
-    rest.0 = rest.0.strip_prefix(&[NEXT_I32])?;
-    Some(rest.integer()? as u32)
 }
 
 #[cfg(test)]
@@ -87,7 +49,7 @@ mod tests {
     fn page(content: &[u8]) -> Vec<u8> {
         let mut page = Vec::new();
         for value in [0, content.len() as i32, content.len() as i32, crc32(content) as i32] {
-            page.push(NEXT_I32);
+            page.push(0x15);
             let mut rest = ((value << 1) ^ (value >> 31)) as u32;
             while rest > 0x7f {
                 page.push(rest as u8 | 0x80);
@@ -98,16 +60,40 @@ mod tests {
         [&page, &b"\x1c\x15\x02\x4c\x18\x02ab\x11\0\0\0"[..], content].concat()
     }
 
+    #[test]
+    fn a_header_is_read_in_any_layout_or_refused() {
+        // Ids in their long form and out of order: 3 stored bytes, a data page of 5 values, 1,000 unpacked bytes.
+        let unusual = b"\x05\x06\x06\x05\x02\x00\x4c\x05\x04\x0c\x05\x02\x0a\0\x05\x04\xd0\x0f\0abc";
+        let read =
+            |range| Vec::from_iter(pages(range).map(|it| (it.unpacked_bytes, it.values, it.has_lengths, it.bytes)));
+        assert_eq!(read(unusual), [(1_000, 5, true, &b"abc"[..])]);
+        assert!(verify_pages(unusual).is_ok());
+
+        let sound = page(b"abc");
+        let size_as_bytes = [&sound[..2], b"\x18", &sound[3..]].concat();
+        let with_list = [&sound[..sound.len() - 4], b"\x99\0\0abc"].concat();
+        for range in [&size_as_bytes[..], &with_list, &sound[..sound.len() - 1], &[&sound[..], b"x"].concat()] {
+            assert!(verify_pages(range).is_err(), "{range:?}");
+        }
+    }
+
+    #[test]
+    fn an_index_must_not_point_into_a_page() {
+        let (first, range) = (page(b"first").len() as u64, [page(b"first"), page(&page(b"hidden"))].concat());
+        let check = |offset| PageOffsets(vec![4, 100, offset, 900]).check(100, &range).is_ok();
+        assert_eq!(Vec::from_iter((101..100 + range.len() as u64).filter(|offset| check(*offset))), [100 + first]);
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
         fn a_changed_bit_in_a_later_page_is_found(content in prop::collection::vec(any::<u8>(), 1..300), at: usize) {
             let mut pages = [page(b"first"), page(&content)].concat();
-            prop_assert!(verify_pages(&[pages.clone().into(), content.clone().into()]).is_ok());
+            prop_assert!(verify_pages(&pages).is_ok());
             let at = pages.len() - 1 - at % content.len();
             pages[at] ^= 4;
-            prop_assert!(verify_pages(&[pages.into()]).is_err());
+            prop_assert!(verify_pages(&pages).is_err());
         }
     }
 }

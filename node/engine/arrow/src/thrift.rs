@@ -83,8 +83,8 @@ impl<'a> Thrift<'a> {
         self.0.split_off(..usize::try_from(bytes).ok()?)
     }
 
-    #[inline]
     /// Reads an unsigned integer. Parquet's encodings write theirs in the same way.
+    #[inline]
     pub(crate) fn varint(&mut self) -> Option<u64> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use parquet::arrow::ProjectionMask;
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use shoal_arrow::parquet_footer::read_arrow_footer;
+use shoal_arrow::parquet_pages::guarded_batches;
 
 use crate::avro::DecodeResult;
 
@@ -61,7 +62,7 @@ pub(crate) fn parse_positions(bytes: Bytes, runs_max: usize) -> DecodeResult<Opt
     let builder = ParquetRecordBatchReaderBuilder::new_with_metadata(bytes, footer);
     let columns = ProjectionMask::columns(builder.parquet_schema(), ["file_path", "pos"]);
     let (mut positions, mut count) = (Positions::new(), 0);
-    for batch in builder.with_projection(columns).build().map_err(|error| error.to_string())? {
+    for batch in guarded_batches(builder.with_projection(columns).build().map_err(|error| error.to_string())?) {
         count += add_batch(&mut positions, &batch.map_err(|error| error.to_string())?)?;
         if count > runs_max {
             return Ok(None);

@@ -21,7 +21,7 @@ use parquet::errors::ParquetError;
 use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData};
 use serde_json::Value;
 use shoal_arrow::parquet_footer::fetch_footer;
-use shoal_arrow::parquet_pages::check_lengths;
+use shoal_arrow::parquet_pages::{check_lengths, guarded_stream, verify_pages};
 use shoal_delta::{DataFile, DeltaLog};
 use shoal_ports::TableStore;
 use shoal_sql::TableName;
@@ -149,7 +149,7 @@ fn read_row_groups<'a>(
     let builder = ParquetRecordBatchStreamBuilder::new_with_metadata(bytes, footer);
     let batches = builder.with_row_groups(groups).with_projection(projection).with_batch_size(BATCH_ROWS).build()?;
     let mut position = 0;
-    let keys = batches.map(move |rows| {
+    let keys = guarded_stream(batches).map(move |rows| {
         let (rows, first) = (rows?, position);
         position += rows.num_rows() as u64;
         let is_deleted = |row: usize| {
@@ -304,6 +304,7 @@ impl AsyncFileReader for FileBytes {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, Result<Bytes, ParquetError>> {
         async move {
             let bytes = read(&self.store, &self.file, range.clone()).await?;
+            verify_pages(&bytes)?;
             check_lengths(&self.footer, [(range.start, &bytes)]).map(|()| bytes)
         }
         .boxed()

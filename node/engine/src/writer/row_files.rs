@@ -14,7 +14,7 @@ use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions, Parq
 use parquet::errors::ParquetError;
 use parquet::file::metadata::PageIndexPolicy;
 use shoal_arrow::parquet_footer::read_footer;
-use shoal_arrow::parquet_pages::check_file_lengths;
+use shoal_arrow::parquet_pages::{check_file_pages, guarded_batches};
 use shoal_delta::{DataFile, DeltaLog, NewFile, Snapshot, file_statistics, partition_folder};
 use shoal_ports::TableStore;
 use shoal_tables::delta_scan::{conform, file_schema, find_field};
@@ -82,7 +82,8 @@ impl<'a> RowFiles<'a> {
         let found = self.store.find(&format!("{}/{}", self.log.folder(), file.path)).await?;
         let bytes = self.store.read(&found.ok_or_else(|| self.refusal("a VACUUM has deleted one of them"))?).await?;
         let deleted = self.log.deleted_rows(std::slice::from_ref(file)).await?.concat();
-        let batches = open(bytes).and_then(|it| it.build()).map_err(|error| self.refusal(error))?;
+        let batches =
+            open(bytes).and_then(|it| it.build()).map(guarded_batches).map_err(|error| self.refusal(error))?;
         let (log, searched, written) = (self.log, Arc::clone(&self.searched), Arc::clone(&self.written));
         let mut position = 0;
         let mut convert = move |rows: RecordBatch| {
@@ -143,7 +144,7 @@ impl<'a> RowFiles<'a> {
 
 fn open(bytes: Bytes) -> Result<ParquetRecordBatchReaderBuilder<Bytes>, ParquetError> {
     let footer = read_footer(&bytes, PageIndexPolicy::Skip)?;
-    check_file_lengths(&footer, &bytes)?;
+    check_file_pages(&footer, &bytes)?;
     let schema = Arc::new(file_schema(footer.file_metadata().schema_descr())?);
     let footer = ArrowReaderMetadata::try_new(Arc::new(footer), ArrowReaderOptions::new().with_schema(schema))?;
     Ok(ParquetRecordBatchReaderBuilder::new_with_metadata(bytes, footer))

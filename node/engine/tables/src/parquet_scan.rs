@@ -21,6 +21,7 @@ mod decode;
 mod deferred;
 mod exec;
 mod filter;
+mod guarded;
 mod key_range;
 mod old_calendar;
 mod row_group;
@@ -43,6 +44,7 @@ pub use coded_keys::with_coded_keys;
 pub use key_range::{KeyRange, has_range, narrowed};
 
 use self::exec::ColumnScanExec;
+use self::guarded::GuardedScanExec;
 use crate::snapshot::SnapshotStore;
 
 /// Rewrites a plan's Parquet scans to look for columns in the cache first, and to do the work of filters above them.
@@ -56,7 +58,11 @@ pub fn with_cached_columns(
             Some(filter) => filter.input().downcast_ref::<ColumnScanExec>().and_then(|scan| scan.with_filter(filter)),
             None => ColumnScanExec::of(&node, cache, store)?,
         };
-        Ok(scan.map_or(Transformed::no(node), |scan| Transformed::yes(Arc::new(scan) as Arc<dyn ExecutionPlan>)))
+        Ok(match (scan, GuardedScanExec::of(&node)) {
+            (Some(scan), _) => Transformed::yes(Arc::new(scan) as Arc<dyn ExecutionPlan>),
+            (None, Some(guarded)) => Transformed::yes(Arc::new(guarded) as _),
+            (None, None) => Transformed::no(node),
+        })
     })
     .data()
 }

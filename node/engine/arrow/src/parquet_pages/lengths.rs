@@ -14,7 +14,7 @@ use parquet::file::serialized_reader::SerializedPageReader;
 use parquet::schema::types::ColumnDescriptor;
 use shoal_types::Error;
 
-use super::pages;
+use super::{pages, verify_pages};
 use crate::allowance::{self, MORE_MEMORY};
 use crate::thrift::Thrift;
 
@@ -22,7 +22,7 @@ use crate::thrift::Thrift;
 const LENGTHS_BYTES: u64 = 8;
 
 /// Whether a range that begins with a page has any that [`check_lengths`] looks at.
-pub fn has_lengths(range: &[u8]) -> bool {
+fn has_lengths(range: &[u8]) -> bool {
     pages(range).any(|page| page.has_lengths)
 }
 
@@ -41,12 +41,15 @@ pub fn check_lengths<'a>(footer: &ParquetMetaData, ranges: impl IntoIterator<Ite
     Ok(())
 }
 
-/// Checks a whole file.
-pub fn check_file_lengths(footer: &ParquetMetaData, file: &Bytes) -> Result<()> {
+/// Verifies all pages of a whole file, and checks their lengths.
+pub fn check_file_pages(footer: &ParquetMetaData, file: &Bytes) -> Result<()> {
     for chunk in chunks(footer) {
         let (start, bytes) = chunk.byte_range();
-        let range = file.get(start as usize..(start + bytes) as usize).filter(|range| has_lengths(range));
-        range.map_or(Ok(()), |range| check_range(chunk, &file.slice_ref(range)))?;
+        let range = file.get(start as usize..(start + bytes) as usize).unwrap_or_default();
+        verify_pages(range)?;
+        if has_lengths(range) {
+            check_range(chunk, &file.slice_ref(range))?;
+        }
     }
     Ok(())
 }
@@ -180,7 +183,7 @@ mod tests {
         let ranges = Vec::from_iter(ranges.map(|(at, bytes)| (at, file.slice(at as usize..(at + bytes) as usize))));
         assert!(ranges.iter().all(|(_, range)| has_lengths(range)));
         let by_ranges = check_lengths(&footer, ranges.iter().rev().map(|(at, range)| (*at, range)));
-        [check_file_lengths(&footer, &file).is_ok(), by_ranges.is_ok()]
+        [check_file_pages(&footer, &file).is_ok(), by_ranges.is_ok()]
     }
 
     #[test]

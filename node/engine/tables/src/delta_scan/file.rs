@@ -22,6 +22,7 @@ use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::arrow::{ParquetRecordBatchStreamBuilder, ProjectionMask};
 use shoal_arrow::batches::BatchStream;
 use shoal_arrow::error::{execution_error, external};
+use shoal_arrow::parquet_pages::guarded_stream;
 
 use super::columns::{check_identified, conform, file_schema, find_field};
 use super::{ColumnSource, DeltaScanExec};
@@ -103,7 +104,7 @@ async fn read_row_groups(
             .with_batch_size(batch_rows)
             .build()?;
         let (exec, values) = (exec.clone(), Arc::clone(&values));
-        Ok(decoded.map(move |batch| {
+        Ok(guarded_stream(decoded).map(move |batch| {
             let batch = batch?;
             let positions = position..position + batch.num_rows() as u64;
             position = positions.end;

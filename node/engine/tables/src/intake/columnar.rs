@@ -14,6 +14,7 @@ use datafusion::datasource::physical_plan::parquet::Int96Coercer;
 use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder};
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_arrow::parquet_footer::read_arrow_footer;
+use shoal_arrow::parquet_pages::guarded_batches;
 use shoal_types::{Error, Result};
 
 use super::members::ColumnFinder;
@@ -41,7 +42,8 @@ pub(super) fn read_parquet(rows: &mut RecordCollector<'_>, bytes: &Bytes) -> Res
         return Err(target.too_large());
     }
     let batch_rows = parquet_batch_rows(file.metadata());
-    read_batches(rows, "Parquet", &uuids, &mut file.with_batch_size(batch_rows).build().map_err(unreadable)?)
+    let batches = file.with_batch_size(batch_rows).build().map_err(unreadable)?;
+    read_batches(rows, "Parquet", &uuids, &mut guarded_batches(batches))
 }
 
 /// `known_uuids` names the columns of UUIDs that the batches do not mark themselves.

@@ -10,21 +10,22 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use arrow::array::RecordBatch;
 use arrow::array::{ArrayRef, AsArray, MAX_INLINE_VIEW_LEN};
 use arrow::datatypes::{Field, Schema};
+use arrow::error::ArrowError;
 use bytes::{Buf, Bytes};
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::datasource::physical_plan::ParquetSource;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use parquet::arrow::ProjectionMask;
-use parquet::arrow::arrow_reader::{
-    ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReader, ParquetRecordBatchReaderBuilder,
-};
+use parquet::arrow::arrow_reader::{ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder};
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::serialized_reader::SerializedPageReader;
+use shoal_arrow::parquet_pages::guarded_batches;
 
 use self::pages::PageDecoder;
 use super::access::file_columns;
@@ -52,7 +53,7 @@ pub(super) struct RowGroupDecoder {
 
 enum ColumnDecoder {
     Pages(Box<PageDecoder>),
-    Arrow(Box<ParquetRecordBatchReader>),
+    Arrow(Box<dyn Iterator<Item = Result<RecordBatch, ArrowError>> + Send>),
 }
 
 impl FileDecoder {
@@ -138,7 +139,7 @@ impl FileDecoder {
             .with_projection(ProjectionMask::leaves(columns, [leaf]))
             .with_batch_size(self.batch_rows);
         let reader = if rows.start > 0 { reader.with_offset(rows.start) } else { reader };
-        Ok(ColumnDecoder::Arrow(Box::new(reader.build()?)))
+        Ok(ColumnDecoder::Arrow(Box::new(guarded_batches(reader.build()?))))
     }
 }
 

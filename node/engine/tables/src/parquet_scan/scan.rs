@@ -20,6 +20,7 @@ use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use parquet::file::metadata::ParquetMetaData;
 use shoal_arrow::batches::BatchStream;
+use shoal_arrow::parquet_pages::guarded_stream;
 
 use super::access::select_row_groups;
 use super::cache::{ColumnCache, ColumnKey};
@@ -229,7 +230,7 @@ impl ScanState {
             }
             None => {
                 let plain = |batch: RecordBatch| batch.columns().iter().cloned().map(CompactArray::Plain).collect();
-                self.decode_and_adapt(file, metadata, &groups, context)?.map_ok(plain).boxed()
+                guarded_stream(self.decode_and_adapt(file, metadata, &groups, context)?).map_ok(plain).boxed()
             }
         };
         let mut merger = ColumnMerger::new(groups, Arc::clone(&self.cache));

@@ -38,7 +38,7 @@ use parquet::file::page_index::column_index::ColumnIndexMetaData;
 use parquet::file::page_index::offset_index::OffsetIndexMetaData;
 use parquet::file::statistics::Statistics;
 use shoal_arrow::allowance::{READER, READER_BYTES_MIN};
-use shoal_arrow::parquet_pages::{check_lengths, has_lengths, verify_pages};
+use shoal_arrow::parquet_pages::{PageOffsets, check_lengths, verify_pages};
 use shoal_arrow::walk::Walk;
 
 use super::footer_cache;
@@ -78,6 +78,7 @@ impl ParquetFileReaderFactory for SanitizingReaderFactory {
             reader: self.readers.create_reader(partition, file, footer_bytes_guess, metrics)?,
             store: Arc::clone(&self.store),
             footer_bytes_guess,
+            footer: None,
             footers: Arc::clone(&self.footers),
             memory: MemoryConsumer::new(READER).register(&self.memory),
         }))
@@ -89,6 +90,7 @@ struct SanitizingReader {
     reader: Box<dyn AsyncFileReader + Send>,
     store: Arc<dyn ObjectStore>,
     footer_bytes_guess: Option<usize>,
+    footer: Option<Arc<ParquetMetaData>>,
     footers: Arc<FileMetadataCache>,
     memory: MemoryReservation,
 }
@@ -98,23 +100,29 @@ impl SanitizingReader {
     async fn read_columns(&mut self, ranges: Vec<Range<u64>>) -> ParquetResult<Vec<Bytes>> {
         self.reserve(ranges.iter().map(|range| range.end.saturating_sub(range.start)).fold(0, u64::saturating_add))?;
         let stored = self.reader.get_byte_ranges(ranges.clone()).await?;
-        verify_pages(&stored)?;
+        let footer = self.footer().await?;
+        let index = footer.page_index().and_then(|index| index.as_any().downcast_ref::<SanitizedPageIndex>());
+        for (range, bytes) in ranges.iter().zip(&stored) {
+            verify_pages(bytes)?;
+            index.map_or(Ok(()), |index| index.offsets.check(range.start, bytes))?;
+        }
         let columns = measure(&stored);
-        let footer = match columns.iter().any(ColumnPages::is_large) {
-            true => Some(self.get_metadata(None).await?),
-            false => None,
-        };
-        let footer = footer.map(|footer| (batch_rows(&footer), footer));
+        let rows = columns.iter().any(ColumnPages::is_large).then(|| batch_rows(&footer));
         let held_bytes = |(column, range): (&ColumnPages, &Range<u64>)| {
-            let footer = footer.as_ref().filter(|_| column.is_large());
-            column.held_bytes(footer.map_or(0, |(rows, footer)| column.batch_bytes(range.start, footer, *rows)))
+            let rows = rows.filter(|_| column.is_large());
+            column.held_bytes(rows.map_or(0, |rows| column.batch_bytes(range.start, &footer, rows)))
         };
         self.reserve(columns.iter().zip(&ranges).map(held_bytes).fold(0, u64::saturating_add))?;
-        if stored.iter().any(|range| has_lengths(range)) {
-            let footer = self.get_metadata(None).await?;
-            check_lengths(&footer, ranges.iter().map(|range| range.start).zip(&stored))?;
-        }
+        check_lengths(&footer, ranges.iter().map(|range| range.start).zip(&stored))?;
         Ok(stored)
+    }
+
+    async fn footer(&mut self) -> ParquetResult<Arc<ParquetMetaData>> {
+        let footer = match self.footer.take() {
+            Some(footer) => footer,
+            None => footer_cache::load(&*self.footers, &*self.store, &self.file, self.footer_bytes_guess).await?,
+        };
+        Ok(Arc::clone(self.footer.insert(footer)))
     }
 
     fn reserve(&self, bytes: u64) -> ParquetResult<()> {
@@ -137,7 +145,7 @@ impl AsyncFileReader for SanitizingReader {
         &'a mut self,
         _: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, ParquetResult<Arc<ParquetMetaData>>> {
-        footer_cache::load(self.footers.as_ref(), self.store.as_ref(), &self.file, self.footer_bytes_guess).boxed()
+        self.footer().boxed()
     }
 }
 
@@ -163,13 +171,11 @@ pub fn with_sanitized_statistics(
     .data()
 }
 
-/// Removes the minimum and maximum from the columns where they may be wrong.
+/// Removes the minimum and maximum from the columns where they may be wrong, and checks the page index.
 pub(super) fn sanitize_metadata(metadata: Arc<ParquetMetaData>) -> ParquetResult<Arc<ParquetMetaData>> {
     let metadata = with_counted_rows(metadata);
-    if !metadata.row_groups().iter().any(|group| group.columns().iter().any(is_doubted)) {
-        return Ok(metadata);
-    }
-    let mut builder = ParquetMetaData::clone(&metadata).into_builder();
+    let offsets = PageOffsets::of(&metadata)?;
+    let mut builder = Arc::unwrap_or_clone(metadata).into_builder();
     let mut groups = builder.take_row_groups();
     let mut doubted = HashSet::new();
     for (at, group) in groups.iter_mut().enumerate() {
@@ -180,7 +186,7 @@ pub(super) fn sanitize_metadata(metadata: Arc<ParquetMetaData>) -> ParquetResult
             doubted.insert((at, column_at));
         }
     }
-    let pages = builder.take_page_index().map(|all| Arc::new(SanitizedPageIndex { all, doubted }) as _);
+    let pages = builder.take_page_index().map(|all| Arc::new(SanitizedPageIndex { all, doubted, offsets }) as _);
     Ok(Arc::new(builder.set_row_groups(groups).set_page_index(pages).build()))
 }
 
@@ -190,6 +196,7 @@ struct SanitizedPageIndex {
     all: Arc<dyn PageIndexProvider>,
     /// The untrusted columns, as pairs of row group and column.
     doubted: HashSet<(usize, usize)>,
+    offsets: PageOffsets,
 }
 
 impl PageIndexProvider for SanitizedPageIndex {
