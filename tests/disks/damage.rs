@@ -226,6 +226,26 @@ fn a_killed_member_with_a_truncated_log_does_not_vote_and_returns_by_the_hint() 
     assert_eq!(stopped.check("registers.0.log", Damage::Truncate), Some(Outcome::RefusedStart));
 }
 
+#[test]
+fn a_scrub_restores_the_small_files_of_a_running_peer() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let repairs = || peer.json(&["scrub", "--json"])["members"][0]["mended"].clone();
+    assert_eq!(repairs(), 0);
+    for name in ["identity", "secret", "options.json", "registers.end"] {
+        for damage in [Damage::Zero, Damage::Truncate, Damage::Delete] {
+            let (file, sound) = (peer.dir.join(name), fs::read(peer.dir.join(name)).unwrap());
+            damage.apply(&file);
+            let found = repairs();
+            // Each write of the log also renews a slot of its ends.
+            if name != "registers.end" {
+                assert_eq!((found, fs::read(&file).unwrap()), (1.into(), sound), "{name}: {damage:?}");
+            }
+            assert!(file.exists() && repairs() == 0, "{name}: {damage:?}");
+        }
+    }
+}
+
 fn check_all(peers: usize, stop: Stop) {
     let stopped = StoppedMesh::new(peers, stop);
     for kind in KINDS {

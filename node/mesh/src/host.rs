@@ -22,7 +22,7 @@ pub use crate::threads::SystemThreads;
 pub use invitation::{Invitation, Patience};
 pub use library_file::LibraryFile;
 pub use memory::{MemoryShares, slots};
-pub use peer_store::PeerStore;
+pub use peer_store::{PeerStore, remember_options};
 pub use ports::{PEERS_PORT, Reserved, first_free, listening_addresses};
 pub use start::{DiskOptions, Network, PeerParts, StartedPeer, SystemPorts, open_disk, open_store, secrets_of};
 pub use system::{HOST_NAME_VAR, OsRng, cores, host_name, machine, memory_bytes, this_machine};

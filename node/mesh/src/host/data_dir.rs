@@ -34,6 +34,11 @@ impl DataDir<'_> {
         self.0.join("secret")
     }
 
+    /// The options that `shoal up` keeps.
+    pub fn options_file(self) -> PathBuf {
+        self.0.join("options.json")
+    }
+
     /// Reads the peer's key, or generates it at the first start.
     pub fn identity(self) -> Result<[u8; 32]> {
         let path = self.identity_file();

@@ -1,7 +1,7 @@
 //! A peer's identity together with its store: one identity has one memory.
 //!
-//! The files `identity` and `secret` have no checksums, so the store keeps a copy of each, from which a start restores
-//! a damaged one.
+//! The files `identity`, `secret` and `options.json` have no checksums, so the store keeps a copy of each. A scrub
+//! restores all of them from there, and a start the first two.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,14 +10,18 @@ use shoal_ports::{Disk, Store};
 use shoal_runtime::{HistoryVerdict, has_started, is_remembered_secret, ready_guest, remembered_layout};
 use shoal_types::{PeerId, Result, SecretText};
 
+use super::OsRng;
 use super::data_dir::{DataDir, read_bounded, write_private};
-use super::{OsRng, open_store};
+use super::start::open_local_store;
 
 /// The note with the identity to which the registers belong.
 const IDENTITY_NOTE: &str = "identity";
 
 /// The note with the mesh's secret at the last start.
 const SECRET_NOTE: &str = "secret";
+
+/// The note with the file `options.json` of the last start.
+const OPTIONS_NOTE: &str = "options";
 
 /// The identity and the store of a peer that is about to start.
 pub struct PeerStore {
@@ -51,7 +55,7 @@ impl PeerStore {
             _ => {}
         }
         opened.save_identity()?;
-        opened.restore_secret()?;
+        restore_secret(opened.dir(), &*opened.store)?;
         if has_started(&*opened.store)? { Ok(opened) } else { opened.renewed() }
     }
 
@@ -94,21 +98,6 @@ impl PeerStore {
         write_private(&path, &self.identity)
     }
 
-    /// Restores the file `secret` of a peer that is in a mesh, unless it holds one of that mesh's secrets.
-    fn restore_secret(&self) -> Result<()> {
-        let Some(noted) = self.store.note_get(SECRET_NOTE)? else { return Ok(()) };
-        let noted = SecretText::new(String::from_utf8_lossy(&noted));
-        let is_intact = match self.dir().stored_secret() {
-            Ok(Some(found)) => found == noted.reveal() || is_remembered_secret(&*self.store, &SecretText::new(found))?,
-            Ok(None) | Err(_) => false,
-        };
-        if is_intact || remembered_layout(&*self.store)?.is_none() {
-            return Ok(());
-        }
-        tracing::warn!("the file 'secret' was changed or missing, and is restored; give another with --secret-file");
-        self.dir().store_secret(&noted)
-    }
-
     fn reopen_as(self, identity: [u8; 32], is_new: bool) -> Result<Self> {
         let Self { store, dir, disk, memory_bytes, .. } = self;
         // The store names its peer in errors.
@@ -118,9 +107,52 @@ impl PeerStore {
 
     fn open_as(identity: [u8; 32], is_new: bool, dir: PathBuf, disk: Arc<dyn Disk>, memory_bytes: u64) -> Result<Self> {
         let peer = shoal_net::peer_id(&identity);
-        let store = open_store(disk.clone(), peer, memory_bytes)?;
+        let (store, path) = (open_local_store(disk.clone(), peer, memory_bytes)?, dir.clone());
+        let store = Arc::new(store.with_file_repair(move |store| repair_files(DataDir(&path), store)));
         Ok(Self { identity, peer, store, is_new, dir, disk, memory_bytes })
     }
+}
+
+/// Restores the damaged files of a running peer. Returns whether there were any.
+fn repair_files(dir: DataDir<'_>, store: &dyn Store) -> Result<bool> {
+    let identity = store.note_get(IDENTITY_NOTE)?;
+    let has_identity = |bytes: &[u8]| identity.as_deref() == Some(bytes);
+    // Other valid options are an operator's edit.
+    let has_options = |bytes: &[u8]| serde_json::from_slice::<serde_json::Value>(bytes).is_ok();
+    Ok(restore_file(&dir.identity_file(), identity.as_deref(), has_identity)?
+        | restore_file(&dir.options_file(), store.note_get(OPTIONS_NOTE)?.as_deref(), has_options)?
+        | restore_secret(dir, store)?)
+}
+
+/// Writes the `copy` of a file that is missing or not intact. Returns whether it did.
+fn restore_file(path: &Path, copy: Option<&[u8]>, is_intact: impl Fn(&[u8]) -> bool) -> Result<bool> {
+    let Some(copy) = copy else { return Ok(false) };
+    if read_bounded(path).is_ok_and(|found| found.is_some_and(|bytes| is_intact(&bytes))) {
+        return Ok(false);
+    }
+    tracing::warn!("the file '{}' was damaged or missing, and is restored", path.display());
+    write_private(path, copy).map(|()| true)
+}
+
+/// Restores the file `secret` of a peer that is in a mesh, unless it holds one of that mesh's secrets. Returns whether
+/// it did.
+fn restore_secret(dir: DataDir<'_>, store: &dyn Store) -> Result<bool> {
+    let Some(noted) = store.note_get(SECRET_NOTE)? else { return Ok(false) };
+    let noted = SecretText::new(String::from_utf8_lossy(&noted));
+    let is_intact = match dir.stored_secret() {
+        Ok(Some(found)) => found == noted.reveal() || is_remembered_secret(store, &SecretText::new(found))?,
+        Ok(None) | Err(_) => false,
+    };
+    if is_intact || remembered_layout(store)?.is_none() {
+        return Ok(false);
+    }
+    tracing::warn!("the file 'secret' was changed or missing, and is restored; give another with --secret-file");
+    dir.store_secret(&noted).map(|()| true)
+}
+
+/// Keeps a copy of the file `options.json` as it is now. It blocks.
+pub fn remember_options(dir: DataDir<'_>, store: &dyn Store) -> Result<()> {
+    read_bounded(&dir.options_file())?.map_or(Ok(()), |options| put_if_changed(store, OPTIONS_NOTE, &options))
 }
 
 /// Keeps a copy of the secret with which the peer starts. It blocks.

@@ -157,6 +157,10 @@ pub fn open_disk(dir: &Path, writing: DiskOptions) -> Result<Arc<dyn Disk>> {
 /// Opens a peer's store on its disk. Chunks that queries read are kept in a
 /// share of the peer's memory.
 pub fn open_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: u64) -> Result<Arc<dyn Store>> {
+    Ok(Arc::new(open_local_store(disk, peer, memory_bytes)?))
+}
+
+pub(super) fn open_local_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: u64) -> Result<LocalStore> {
     let shares = MemoryShares::of(memory_bytes);
     let config = StoreConfig {
         cache_bytes: shares.own_chunks,
@@ -169,7 +173,7 @@ pub fn open_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: u64) -> Resul
     store.check_torn_end(|| {
         Ok(remembered_layout(&store)?.is_some_and(|layout| layout.involves(peer) && layout.everyone().len() > 1))
     })?;
-    Ok(Arc::new(store))
+    Ok(store)
 }
 
 async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts) -> Result<StartedPeer> {

@@ -23,7 +23,11 @@ pub struct LocalStore {
     chunks: Chunks,
     registers: Registers,
     health: Arc<Health>,
+    repair_other_files: Option<Box<FileRepair>>,
 }
+
+/// Restores files that are not the store's from copies in its notes. Returns whether any was damaged.
+type FileRepair = dyn Fn(&dyn Store) -> Result<bool> + Send + Sync;
 
 impl LocalStore {
     /// Opens the store on `disk`, making it when there is none.
@@ -43,7 +47,13 @@ impl LocalStore {
         let registers = Registers::open(disk.clone(), health.clone(), &config)?;
         let chunks = Chunks::open(disk.clone(), health.clone(), config.cache_bytes)?;
         health.restore_ballast();
-        Ok(Self { disk, chunks, registers, health })
+        Ok(Self { disk, chunks, registers, health, repair_other_files: None })
+    }
+
+    /// Has each scrub end with `repair`, which checks the other files of the data directory.
+    #[must_use]
+    pub fn with_file_repair(self, repair: impl Fn(&dyn Store) -> Result<bool> + Send + Sync + 'static) -> Self {
+        Self { repair_other_files: Some(Box::new(repair)), ..self }
     }
 
     /// Call this after [`LocalStore::open`]. If the very last record of the log was lost, it asks whether other
@@ -146,7 +156,7 @@ impl Store for LocalStore {
     }
 
     fn register_scrub(&self) -> Result<bool> {
-        self.registers.scrub()
+        Ok(self.registers.scrub()? | self.repair_other_files.as_ref().map_or(Ok(false), |repair| repair(self))?)
     }
 
     fn register_scan(

@@ -220,7 +220,7 @@ impl Home {
     }
 
     pub fn options_file(&self) -> PathBuf {
-        self.dir.join("options.json")
+        DataDir(&self.dir).options_file()
     }
 
     /// Reads the options that `shoal up` keeps.

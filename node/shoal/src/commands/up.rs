@@ -25,7 +25,7 @@ use shoal_host::{
     host_name, leave_session, memory_bytes, open_disk, slots, this_machine,
 };
 use shoal_mesh::host::data_dir::DataDir;
-use shoal_mesh::host::{PeerStore, listening_addresses, wait_until_joined};
+use shoal_mesh::host::{PeerStore, listening_addresses, remember_options, wait_until_joined};
 use shoal_remote::{Allowed, RemoteConfig};
 use shoal_runtime::{Peer, StopReason, ready_layout, remembered_layout, remembered_name, remembered_secrets};
 use shoal_types::{PeerInfo, RoleChange, SecretText};
@@ -146,7 +146,7 @@ impl UpArgs {
                 advertise: self.advertise.clone(),
                 mdns: !self.no_mdns,
             },
-            store,
+            store: store.clone(),
             engine: engine_config(slots as usize, home.spill(), memory),
             memory_bytes: memory,
             files: None,
@@ -190,7 +190,11 @@ impl UpArgs {
         }
         if self.parent.is_none() {
             options.store(&home);
+            if let Err(error) = remember_options(DataDir(home.dir()), &*store) {
+                tracing::warn!(%error, "a scrub cannot restore the kept options");
+            }
         }
+        drop(store);
         if let Some(bytes) = answer_cache {
             running.peer.limit_answer_cache(bytes);
         }

@@ -5,6 +5,7 @@
 //! the peer stops. So it is exact after the process is killed, and may be behind after a power cut.
 
 use std::io;
+use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 use shoal_ports::{Disk, DiskFile};
 
@@ -20,38 +21,62 @@ pub(super) struct LogEnd {
 }
 
 /// The file of the ends. Errors in writing it are ignored, because a slot that is behind or invalid is safe.
-pub(super) struct LogEnds(Box<dyn DiskFile>);
+pub(super) struct LogEnds(RwLock<Box<dyn DiskFile>>);
 
 impl LogEnds {
     pub(super) fn open(disk: &dyn Disk) -> io::Result<Self> {
-        disk.open(FILE, true).map(Self)
+        disk.open(FILE, true).map(RwLock::new).map(Self)
     }
 
     /// The valid slots. There are none in a directory of a release before 0.7.0.
     pub(super) fn read(&self) -> Vec<LogEnd> {
-        let read = |generation| {
-            let mut slot = [0; SLOT_BYTES];
-            self.0.read_at(offset(generation), &mut slot).ok()?;
-            let (generation, rest) = slot.split_first_chunk()?;
-            let records = u32::from_le_bytes(*rest.first_chunk()?);
-            let end = LogEnd { generation: u64::from_le_bytes(*generation), records };
-            (encode(end) == slot).then_some(end)
-        };
-        [0, 1].into_iter().filter_map(read).collect()
+        slots(&**self.file()).filter_map(decode).collect()
+    }
+
+    /// Writes the file again unless it has `end`, and no damaged slot. Returns whether it did.
+    pub(super) fn repair(&self, disk: &dyn Disk, end: LogEnd) -> io::Result<bool> {
+        // Opened again, since the file may have been deleted.
+        let file = disk.open(FILE, true)?;
+        let is_valid = |slot| slot == [0; SLOT_BYTES] || decode(slot).is_some();
+        if slots(&*file).all(is_valid) && slots(&*file).any(|slot| slot == encode(end)) {
+            return Ok(false);
+        }
+        file.write_at(offset(end.generation + 1), &[0; SLOT_BYTES])?;
+        file.write_at(offset(end.generation), &encode(end))?;
+        file.sync().and_then(|()| disk.sync_dir(""))?;
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = file;
+        Ok(true)
     }
 
     pub(super) fn write(&self, end: LogEnd) {
-        let _ = self.0.write_at(offset(end.generation), &encode(end));
+        let _ = self.file().write_at(offset(end.generation), &encode(end));
     }
 
     /// States that the next start does not need the log of that generation.
     pub(super) fn clear(&self, generation: u64) {
-        let _ = self.0.write_at(offset(generation), &[0; SLOT_BYTES]);
+        let _ = self.file().write_at(offset(generation), &[0; SLOT_BYTES]);
     }
 
     pub(super) fn sync(&self) {
-        let _ = self.0.sync();
+        let _ = self.file().sync();
     }
+
+    fn file(&self) -> RwLockReadGuard<'_, Box<dyn DiskFile>> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn slots(file: &dyn DiskFile) -> impl Iterator<Item = [u8; SLOT_BYTES]> {
+    [0, 1].into_iter().filter_map(|generation| {
+        let mut slot = [0; SLOT_BYTES];
+        file.read_at(offset(generation), &mut slot).ok().map(|()| slot)
+    })
+}
+
+fn decode(slot: [u8; SLOT_BYTES]) -> Option<LogEnd> {
+    let (generation, rest) = slot.split_first_chunk()?;
+    let end = LogEnd { generation: u64::from_le_bytes(*generation), records: u32::from_le_bytes(*rest.first_chunk()?) };
+    (encode(end) == slot).then_some(end)
 }
 
 fn offset(generation: u64) -> u64 {

@@ -125,7 +125,7 @@ fn check_running(places: usize) {
             damage.apply(&dir.path().join(name));
             match read_all(&store, &case).and_then(|()| store.register_scrub()) {
                 Ok(is_repaired) => {
-                    assert!(is_repaired || name == "registers.end" || !matches!(damage, Damage::Delete), "{case}");
+                    assert!(is_repaired || !matches!(damage, Damage::Delete), "{case}");
                     // A start verifies all that is in use, so what a scrub leaves is in free space.
                     let killed = tempfile::tempdir().unwrap();
                     FILES.iter().for_each(|name| _ = fs::copy(dir.path().join(name), killed.path().join(name)));

@@ -50,7 +50,13 @@ impl Journal {
             tracing::warn!(%error, "the log of the registers is damaged, and is being replaced");
             self.empty_logs()?;
         }
-        Ok(database.is_err() || log.is_err())
+        Ok(self.repair_ends()? || database.is_err() || log.is_err())
+    }
+
+    fn repair_ends(&self) -> Result<bool> {
+        let writer = lock(&self.writer);
+        let is_repaired = self.ends.repair(&*self.disk, writer.log.end());
+        is_repaired.map_err(|error| self.health.error("cannot verify the file registers.end", &error))
     }
 
     fn scrub_database(&self) -> io::Result<()> {
