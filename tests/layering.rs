@@ -163,7 +163,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-mesh",
             "shoal-engine",
             "shoal-programs",
-            "shoal-tasks",
             "shoal-workers",
             "shoal-remote",
             "shoal-connectors",

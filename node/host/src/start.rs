@@ -9,11 +9,10 @@ use shoal_engine::wall_clock::{self, MeshReading};
 use shoal_engine::{Engine, EngineConfig, FrontEnd};
 use shoal_mesh::host::{MemoryShares, Network, PeerParts, StartedPeer, SystemPorts};
 use shoal_messages::Capabilities;
-use shoal_ports::{Clock, Compute, LocalFiles, Programs, Store};
+use shoal_ports::{Clock, LocalFiles, Programs, Store};
 use shoal_programs::{LocalPrograms, ProgramOffer};
 use shoal_remote::{Remote, RemoteConfig};
 use shoal_runtime::Peer;
-use shoal_tasks::DispatchingCompute;
 use shoal_types::{PeerInfo, Result, RoleChange};
 use shoal_workers::Workers;
 use tracing::Instrument;
@@ -137,11 +136,9 @@ async fn start(
     let connector = Arc::new(Connectors::new(remote.dialer(), databases.connector()));
     compute.reach_databases(databases.clone());
     let capabilities = Capabilities::stock();
-    let compute: Arc<dyn Compute> = match &workers {
-        Some(workers) => Arc::new(DispatchingCompute::new(compute, workers.compute())),
-        None => compute,
-    };
-    let parts = PeerParts { network, store, compute, capabilities, memory_bytes, files, info, role, join, form };
+    workers.iter().for_each(|workers| workers.compute().share_memory_with(compute.clone()));
+    let rust = workers.as_ref().map(|workers| Arc::new(workers.compute()) as _);
+    let parts = PeerParts { network, store, compute, rust, capabilities, memory_bytes, files, info, role, join, form };
     let started = StartedPeer::start(parts, system).await?;
     let (peer, shares) = (started.peer.clone(), MemoryShares::of(memory_bytes));
     peer.spawn_supervised("database secrets", databases, |peer, databases| databases.follow_secrets(peer));

@@ -265,7 +265,8 @@ impl MeshBuilder {
         let parts = PeerParts {
             network: Network::Mesh { identity, secrets, listen, advertise: self.advertise, mdns },
             store,
-            compute: Arc::new(compute.clone()),
+            compute: compute.without_engine(),
+            rust: Some(Arc::new(compute.clone())),
             capabilities,
             memory_bytes,
             files: None,

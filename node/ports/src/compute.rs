@@ -7,8 +7,8 @@ use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_types::{
     Caller, ChunkId, Error, Format, InputPin, JobId, JobPlan, JobTerms, Manifest, ObjectName, OutputId, PeerId,
-    ProgramJob, ProgramLog, ProgramOptions, ProgramOutput, ProgramReport, Query, QuerySource, RemoteFile, Result,
-    ResultKey, StagePlan, StageTraits, TaskReport, TaskSpec, shown_url,
+    ProgramJob, ProgramLog, ProgramOutput, ProgramReport, Query, QuerySource, RemoteFile, Result, ResultKey, StagePlan,
+    StageTraits, TaskReport, TaskSpec, shown_url,
 };
 
 use crate::{
@@ -27,9 +27,6 @@ pub type FrameStream = BoxStream<'static, Result<Bytes>>;
 /// It keeps the outputs of the tasks that it ran, in memory within a budget
 /// and spilled past it, until their job is released.
 pub trait Compute: Send + Sync {
-    /// Only an engine of the same version runs another's fragments.
-    fn version(&self) -> String;
-
     /// The plan of a query. What is random or depends on the time is fixed
     /// here. Partition counts depend on data and query alone.
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>>;
@@ -68,12 +65,7 @@ pub trait Compute: Send + Sync {
     }
 
     /// The plan of a job that runs a program, as [`Compute::plan`] of a query.
-    fn plan_program(
-        &self,
-        _: Arc<ProgramJob>,
-        _: ProgramOptions,
-        _: Arc<dyn Planning>,
-    ) -> BoxFuture<'static, Result<JobPlan>> {
+    fn plan_program(&self, _: Arc<ProgramJob>, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         futures::future::ready(Err(Error::invalid("this engine runs no programs", ""))).boxed()
     }
 

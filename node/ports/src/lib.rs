@@ -13,6 +13,7 @@ mod output_selection;
 mod programs;
 mod remote;
 mod rng;
+mod rust_executor;
 mod spawner;
 mod spool;
 mod store;
@@ -39,6 +40,7 @@ pub use output_selection::{BUCKETS_AT_ONCE_MAX, OutputSelection};
 pub use programs::{AnswerEnd, ByteStream, Launch, Program, ProgramEvent, Programs};
 pub use remote::{CredentialSource, RemoteFolder, RemoteStores};
 pub use rng::Rng;
+pub use rust_executor::RustExecutor;
 pub use spawner::{Spawner, TaskHandle};
 pub use spool::{CutterMemory, Spool};
 pub use store::{RegisterPut, Store, StoreUsage, WritePriority};
@@ -56,6 +58,8 @@ pub struct Ports {
     pub transport: Arc<dyn Transport>,
     pub store: Arc<dyn Store>,
     pub compute: Arc<dyn Compute>,
+    /// `None` where no Rust task is planned or run.
+    pub rust: Option<Arc<dyn RustExecutor>>,
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,
     pub spawner: Arc<dyn Spawner>,

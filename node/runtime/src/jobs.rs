@@ -97,7 +97,8 @@ fn request_bytes(record: &JobRecord) -> usize {
     match record.work().map(Arc::as_ref) {
         Some(JobWork::Query(query)) => query.sql.len(),
         Some(JobWork::Source { source, query }) => source.bytes.len() + query.sql.len(),
-        Some(JobWork::Program { job, .. }) => match &job.input {
+        Some(JobWork::Rust(job)) => job.request.len() + job.title.len(),
+        Some(JobWork::Program(job)) => match &job.input {
             ProgramInput::Lines(texts) | ProgramInput::Objects(texts) | ProgramInput::Each(texts) => {
                 texts.iter().map(|text| size_of_val(text) + text.len()).sum()
             }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Caller, Error, Result};
+use shoal_types::{Caller, Error, Result, RustJob};
 
 /// A job as the actor's code asks for it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,7 +19,7 @@ pub enum JobSpec {
     /// Several statements.
     Script(String),
     /// A Rust task with its input.
-    Task { front_end: String, request: Bytes, title: String },
+    Task(RustJob),
     /// A pickled Python function with its arguments.
     Function(Bytes),
 }
@@ -52,7 +52,7 @@ impl JobRequest {
         let spec = match &self.spec {
             JobSpec::Sql { text, params } => text.len() + params.as_ref().map_or(0, String::len),
             JobSpec::Script(text) => text.len(),
-            JobSpec::Task { request, .. } | JobSpec::Function(request) => request.len(),
+            JobSpec::Task(RustJob { request, .. }) | JobSpec::Function(request) => request.len(),
         };
         spec + self.tag.len()
     }

@@ -17,10 +17,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use shoal_types::{
     Caller, Error, Fitness, InputPin, JobId, JobOptions, LayoutId, OutputId, PeerId, RegisterPlace, RegisterSpan,
-    Response, Result, wire,
+    Response, Result, Shipment, wire,
 };
 
-use crate::{AdminReply, AdminRequest, Capabilities, HostPlatform, PromiseHistory, PromiseMark, Shipment};
+use crate::{AdminReply, AdminRequest, Capabilities, HostPlatform, PromiseHistory, PromiseMark};
 
 /// The first byte. Released frames begin with their version, and those of relays with another letter.
 const MARKER: u8 = b'M';

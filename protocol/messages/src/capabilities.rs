@@ -4,14 +4,11 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use shoal_types::JobWork;
-
-use crate::builds::{BuildRule, SEPARATOR};
+use shoal_types::{JobWork, RustJob};
 
 const ENGINE: &str = "engine";
 const TASKS: &str = "tasks";
 
-/// The name of a task's capability, and of the front end of its jobs, begins with this.
 const TASK_PREFIX: &str = "task:";
 
 const ACTOR_PREFIX: &str = "actor:";
@@ -77,19 +74,14 @@ impl Capability {
         Self(ONE_BUILD.into())
     }
 
-    /// The Rust task that a job runs; `None` for the engine's jobs.
-    pub fn task_of(work: &JobWork) -> Option<Self> {
-        match work {
-            JobWork::Source { source, .. } if source.front_end.starts_with(TASK_PREFIX) => {
-                source.front_end.split(SEPARATOR).next().map(|task| Self(task.into()))
-            }
-            JobWork::Source { .. } | JobWork::Query(_) | JobWork::Program { .. } => None,
-        }
+    /// Runs the task of this job.
+    pub fn task_of(job: &RustJob) -> Self {
+        Self::task(&job.task, job.version)
     }
 
     /// What a peer needs to take a job over.
     pub fn to_coordinate(work: &JobWork) -> Self {
-        Self::task_of(work).filter(|_| !BuildRule::is_shipped_work(work)).map_or_else(Self::engine, |_| Self::tasks())
+        if work.as_rust().is_some() && work.shipment().is_none() { Self::tasks() } else { Self::engine() }
     }
 
     /// The name and version of a Rust task.

@@ -6,7 +6,6 @@
 //! This crate is internal to Shoal and may change in any release.
 
 mod admin;
-mod builds;
 mod call;
 mod capabilities;
 mod flow_kind;
@@ -15,11 +14,9 @@ mod orders;
 mod output_parts;
 mod parts;
 mod promise_history;
-mod shipment;
 mod value_request;
 
 pub use admin::{AdminReply, AdminRequest, LoopReport, PeerMetrics, RecoverySummary};
-pub use builds::BuildRule;
 pub use call::{Call, Reply};
 pub use capabilities::{Capabilities, Capability, UNNAMED_BUILD, release_of};
 pub use flow_kind::{FlowClass, FlowKind};
@@ -28,7 +25,6 @@ pub use orders::{OrdersHeader, TaskOrder};
 pub use output_parts::OutputPartsHeader;
 pub use parts::{decode_parts, encode_parts, parts_length};
 pub use promise_history::{PromiseHistory, PromiseMark};
-pub use shipment::{Executable, ExecutablePlatform, RegistryFingerprint, Shipment, WorkerLimits};
 pub use value_request::ValueRequest;
 
 /// The first frame of the answer of a Rust task begins with this. That of a query begins as Arrow's IPC does.

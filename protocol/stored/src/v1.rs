@@ -12,6 +12,7 @@ mod job_ending;
 mod key;
 mod name;
 mod records;
+mod rust_job;
 mod stream;
 
 use serde::Serialize;

@@ -3,6 +3,8 @@
 mod details;
 mod graph;
 mod pins;
+mod rust_job;
+mod shipment;
 mod submission;
 mod takeover;
 mod terms;
@@ -15,6 +17,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::details::{JobDetails, JobWait};
 pub use self::graph::{GraphStage, JobGraph};
+pub use self::rust_job::{BuildRule, RustJob};
+pub use self::shipment::{Executable, ExecutablePlatform, RegistryFingerprint, Shipment, WorkerLimits};
 pub use self::submission::{JobOptions, JobWork};
 pub use self::takeover::{JobStanding, Salvage, StandbyNote, Suspect, TaskTerms};
 pub use self::terms::{JobTerms, StageTraits};

@@ -55,9 +55,10 @@ pub use ids::{
     ChunkId, FragmentId, JobId, KeyId, MeshId, ParseIdError, PeerId, RequestId, ResultKey, StageId, TaskId, UploadId,
 };
 pub use job::{
-    Fingerprint, GraphStage, InputPin, JobDetails, JobEvent, JobGraph, JobOptions, JobPlan, JobStanding, JobState,
-    JobSummary, JobTerms, JobWait, JobWork, OutputId, Query, QuerySource, Salvage, StageInput, StagePlan,
-    StageProgress, StageTraits, StandbyNote, Suspect, TaskReport, TaskSpec, TaskTerms,
+    BuildRule, Executable, ExecutablePlatform, Fingerprint, GraphStage, InputPin, JobDetails, JobEvent, JobGraph,
+    JobOptions, JobPlan, JobStanding, JobState, JobSummary, JobTerms, JobWait, JobWork, OutputId, Query, QuerySource,
+    RegistryFingerprint, RustJob, Salvage, Shipment, StageInput, StagePlan, StageProgress, StageTraits, StandbyNote,
+    Suspect, TaskReport, TaskSpec, TaskTerms, WorkerLimits,
 };
 pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Reach, Rights};
 pub use layout::{Layout, LayoutId, Member, PlacementRule};

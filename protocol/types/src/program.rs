@@ -38,6 +38,7 @@ pub struct ProgramJob {
     pub output: Option<ProgramOutput>,
     /// The memory that one task of the engine may use, in bytes; see [`Query::task_memory_bytes`].
     pub task_memory_bytes: u64,
+    pub options: ProgramOptions,
 }
 
 impl ProgramJob {
@@ -57,6 +58,7 @@ impl ProgramJob {
             limits: ProgramLimits::default(),
             output: None,
             task_memory_bytes: Query::TASK_MEMORY_BYTES,
+            options: ProgramOptions::default(),
         }
     }
 

@@ -142,10 +142,6 @@ fn version() -> String {
 }
 
 impl Compute for SimCompute {
-    fn version(&self) -> String {
-        version()
-    }
-
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         let stamp = Random::of(self.workshop.config.seed, &[self.plans.fetch_add(1, Relaxed)]).next_u64();
         let stamp = if self.plans_alike.load(Relaxed) { 0 } else { stamp };

@@ -153,6 +153,7 @@ impl World {
         let mut ports = Ports {
             transport: Arc::new(TransportPort::new(self.clone(), incarnation.clone(), peer)),
             store,
+            rust: None,
             compute: Arc::new(WitnessedCompute {
                 world: self.clone(),
                 incarnation: incarnation.clone(),

@@ -19,10 +19,6 @@ pub(crate) struct WitnessedCompute {
 }
 
 impl Compute for WitnessedCompute {
-    fn version(&self) -> String {
-        self.compute.version()
-    }
-
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         self.compute.plan(query, planning)
     }

@@ -115,15 +115,16 @@ impl World {
         };
         #[cfg(test)]
         if installed.shipping.has_engine() {
-            let engine = ports.compute.clone();
-            ports.compute = Arc::new(shoal_tasks::DispatchingCompute::new(engine, installed.compute.clone()));
+            installed.compute.share_memory_with(ports.compute.clone());
+            ports.rust = Some(Arc::new(installed.compute.clone()));
             return Some((Capabilities::stock(), installed));
         }
         if keeps_engine {
             let actors = capabilities.iter().filter(|capability| **capability != Capability::tasks());
             return Some((actors.cloned().chain([Capability::engine()]).collect(), installed));
         }
-        ports.compute = Arc::new(installed.compute.clone());
+        ports.compute = installed.compute.without_engine();
+        ports.rust = Some(Arc::new(installed.compute.clone()));
         Some((capabilities, installed))
     }
 }

@@ -8,11 +8,10 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
-use shoal_messages::{Executable, ExecutablePlatform, Shipment, WorkerLimits};
 use shoal_ports::{Clock, TaskIo};
 use shoal_runtime::{PackedShipment, Peer, ShipmentHost};
 use shoal_tasks::Tasks;
-use shoal_types::{ChunkId, Error, Result};
+use shoal_types::{ChunkId, Error, Executable, ExecutablePlatform, Result, Shipment, WorkerLimits};
 
 use crate::host::HostId;
 

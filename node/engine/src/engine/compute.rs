@@ -13,11 +13,11 @@ use shoal_ports::{
 use shoal_sql::{ScriptJob, Session, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter_in, ends_record};
 use shoal_types::{
-    Error, Format, JobId, JobPlan, OutputId, ProgramJob, ProgramLog, ProgramOptions, Query, QuerySource, Result,
-    StagePlan, StageTraits, TaskReport, TaskSpec,
+    Error, Format, JobId, JobPlan, OutputId, ProgramJob, ProgramLog, Query, QuerySource, Result, StagePlan,
+    StageTraits, TaskReport, TaskSpec,
 };
 
-use super::{Engine, version};
+use super::Engine;
 use crate::front_end::SqlQuery;
 use crate::planner::{Fragment, PlanIdentity, check_reading};
 use crate::script::{plan_script, planned_source};
@@ -27,10 +27,6 @@ use crate::statements::{
 use crate::task::TaskRunner;
 
 impl Compute for Engine {
-    fn version(&self) -> String {
-        version()
-    }
-
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         self.plan_source(QuerySource::sql(&query.sql), query.task_memory_bytes, planning)
     }
@@ -89,14 +85,9 @@ impl Compute for Engine {
         )
     }
 
-    fn plan_program(
-        &self,
-        job: Arc<ProgramJob>,
-        options: ProgramOptions,
-        planning: Arc<dyn Planning>,
-    ) -> BoxFuture<'static, Result<JobPlan>> {
+    fn plan_program(&self, job: Arc<ProgramJob>, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn_planning(async move { worker.planner.plan_program(&job, &options, planning).await })
+        self.spawn_planning(async move { worker.planner.plan_program(&job, planning).await })
     }
 
     fn remote(&self) -> Option<Arc<dyn RemoteStores>> {

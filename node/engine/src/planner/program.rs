@@ -23,9 +23,7 @@ use shoal_exec::programs::{
 use shoal_ports::Planning;
 use shoal_sql::StatementKind;
 use shoal_tables::snapshot::FileSnapshot;
-use shoal_types::{
-    Error, JobPlan, JobTerms, ProgramInput, ProgramJob, ProgramOptions, ProgramReport, QuerySource, Result,
-};
+use shoal_types::{Error, JobPlan, JobTerms, ProgramInput, ProgramJob, ProgramReport, QuerySource, Result};
 
 use self::input::MapInput;
 use self::resume::ExistingOutput;
@@ -43,11 +41,10 @@ use crate::statements::OutputChange;
 /// The source of a job that may read any bucket.
 const SEVERAL_BUCKETS: &str = "*";
 
-/// A job with its options.
+/// A job with its terms.
 #[derive(Clone, Copy)]
 struct ProgramRequest<'a> {
     job: &'a ProgramJob,
-    options: &'a ProgramOptions,
     terms: &'a JobTerms,
     /// See [`ProgramStep::source`]. It is set once the input is known.
     source: &'a str,
@@ -55,13 +52,8 @@ struct ProgramRequest<'a> {
 
 impl Planner {
     /// The plan of a job that runs programs.
-    pub(crate) async fn plan_program(
-        &self,
-        job: &ProgramJob,
-        options: &ProgramOptions,
-        planning: Arc<dyn Planning>,
-    ) -> Result<JobPlan> {
-        options.check(job)?;
+    pub(crate) async fn plan_program(&self, job: &ProgramJob, planning: Arc<dyn Planning>) -> Result<JobPlan> {
+        job.check()?;
         let terms = planning.terms();
         if terms.rows_per_task.is_some() && !matches!(job.input, ProgramInput::Query(_) | ProgramInput::Batches(_)) {
             return Err(Error::invalid("rows_per_task is for programs that read Arrow", "leave it out"));
@@ -69,7 +61,7 @@ impl Planner {
         if let Some(output) = &job.output {
             OutputChange::of_folder(output.overwrites).check(&output.folder, &planning).await?;
         }
-        let request = ProgramRequest { job, options, terms: &terms, source: "" };
+        let request = ProgramRequest { job, terms: &terms, source: "" };
         let existing = ExistingOutput::list(request, &planning).await?;
         let mut planned = match &job.input {
             ProgramInput::Query(sql) => self.over_query(request, sql, planning).await?,
@@ -173,8 +165,8 @@ impl ProgramRequest<'_> {
             limits: self.job.limits,
             feed,
             output: StepOutput::Records,
-            retries: self.options.retries,
-            keeps_going: self.options.keeps_going,
+            retries: self.job.options.retries,
+            keeps_going: self.job.options.keeps_going,
             collect: None,
             publishes_early: false,
             planner_report: ProgramReport::default(),
@@ -184,7 +176,7 @@ impl ProgramRequest<'_> {
 
     /// The step that gives the output of the job, and the works that store it.
     fn last(self, step: ProgramStep, output: StepOutput) -> ProgramChain {
-        let (collect, publishes_early) = (self.options.collect.clone(), self.options.publishes_early(self.job));
+        let (collect, publishes_early) = (self.job.options.collect.clone(), self.job.publishes_early());
         let mut works = vec![ProgramWork::Program(Box::new(ProgramStep { output, collect, publishes_early, ..step }))];
         if let Some(output) = &self.job.output {
             let folder = output.folder.clone();

@@ -67,7 +67,7 @@ pub(crate) async fn run(
     files.extend(stored_files);
     let table = parts.table(request.table_bytes.unwrap_or(0)).await?;
     parts.end().await?;
-    let work = JobWork::Program { job: Arc::new(request.job(files, table)?), options: options.into() };
+    let work = JobWork::Program(Arc::new(request.job(options, files, table)?));
     sql::submit(&peer, &headers, work, job_options, stored).await
 }
 

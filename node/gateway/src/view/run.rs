@@ -92,7 +92,7 @@ impl RunRequest {
     ///
     /// # Errors
     /// [`Error::Invalid`] if parts of it do not fit together.
-    pub fn job(self, files: Vec<ProgramFile>, table: Bytes) -> Result<ProgramJob> {
+    pub fn job(self, options: super::RunOptions, files: Vec<ProgramFile>, table: Bytes) -> Result<ProgramJob> {
         let is_arrow = self.feed == RunFeed::Arrow;
         let given = [!self.input.is_empty(), self.each.is_some(), self.sql.is_some(), self.table_bytes.is_some()];
         if given.iter().filter(|is_given| **is_given).count() != 1 {
@@ -153,6 +153,7 @@ impl RunRequest {
             },
             output: self.output.map(|folder| ProgramOutput { folder, overwrites, ending }),
             task_memory_bytes: self.task_memory.unwrap_or(Query::TASK_MEMORY_BYTES),
+            options: options.into(),
         })
     }
 }
@@ -175,7 +176,7 @@ mod tests {
     use super::*;
 
     fn job(json: &str) -> Result<ProgramJob> {
-        serde_json::from_str::<RunRequest>(json).unwrap().job(Vec::new(), Bytes::new())
+        serde_json::from_str::<RunRequest>(json).unwrap().job(Default::default(), Vec::new(), Bytes::new())
     }
 
     #[test]

@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_mesh::host::shipping::unpack_piece;
-use shoal_messages::Executable;
 use shoal_runtime::TemporaryStore;
-use shoal_types::{ChunkId, Error, Result};
+use shoal_types::{ChunkId, Error, Executable, Result};
 use tempfile::{NamedTempFile, TempPath};
 
 use crate::cache::{Cache, Cached};

@@ -17,10 +17,12 @@ use std::time::Duration;
 
 use shoal_mesh::Mesh;
 use shoal_mesh::host::{self, DiskOptions, MeshParts, Network, OsRng, PeerParts, PeerStore, StartedPeer, SystemPorts};
-use shoal_messages::{Capabilities, Executable, ExecutablePlatform, Shipment, WorkerLimits};
+use shoal_messages::Capabilities;
 use shoal_programs::{LocalPrograms, ProgramOffer};
 use shoal_runtime::{PackedShipment, remembered_secrets};
-use shoal_types::{ChunkId, Error, PeerInfo, RoleChange, SecretText};
+use shoal_types::{
+    ChunkId, Error, Executable, ExecutablePlatform, PeerInfo, RoleChange, SecretText, Shipment, WorkerLimits,
+};
 use tempfile::TempDir;
 
 use self::program::{ACT, Action};
@@ -134,7 +136,8 @@ async fn start_peer(
     let parts = PeerParts {
         network: Network::Mesh { identity, secrets, listen, advertise: Vec::new(), mdns: false },
         store,
-        compute: Arc::new(workers.compute()),
+        compute: workers.compute().without_engine(),
+        rust: Some(Arc::new(workers.compute())),
         capabilities,
         memory_bytes: MEMORY_BYTES,
         files: None,

@@ -6,13 +6,12 @@ use std::sync::Arc;
 use futures::future::{self, BoxFuture, FutureExt};
 use shoal_chunker::SpoolDir;
 use shoal_mesh::host::{MeshParts, OsRng, SystemPorts, SystemThreads};
-use shoal_messages::Shipment;
 use shoal_ports::{Clock, Spawner, TaskIo};
 use shoal_programs::LocalPrograms;
 use shoal_runtime::{Peer, ShipmentHost, ShippedActorRunner, TurnInput, TurnOutput};
 use shoal_tasks::worker::{ShippedAttempt, TaskWorkers};
 use shoal_tasks::{TaskCompute, TaskComputeConfig, Tasks};
-use shoal_types::{Error, JobId, PeerId, Result, TaskReport};
+use shoal_types::{Error, JobId, PeerId, Result, Shipment, TaskReport};
 
 use crate::pool::Pool;
 

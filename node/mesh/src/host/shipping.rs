@@ -12,10 +12,9 @@ use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
-use shoal_messages::{Executable, Shipment};
 use shoal_runtime::PackedShipment;
 use shoal_tasks::Tasks;
-use shoal_types::{ChunkId, Error, Result, wire};
+use shoal_types::{ChunkId, Error, Executable, Result, Shipment, wire};
 
 pub use self::platform::executable_for_this_machine;
 use self::platform::{describe, platform_of};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use shoal_messages::Capabilities;
 use shoal_net::{NetConfig, Secret};
-use shoal_ports::{Clock, Compute, Disk, Inbound, LocalFiles, Ports, Spawner, Store, Transport};
+use shoal_ports::{Clock, Compute, Disk, Inbound, LocalFiles, Ports, RustExecutor, Spawner, Store, Transport};
 use shoal_runtime::{Peer, PeerConfig, next_incarnation, remembered_layout, remembered_role};
 use shoal_store::{LocalDisk, LocalStore, StoreConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange, SecretText, Secrets};
@@ -54,7 +54,8 @@ pub struct PeerParts {
     pub network: Network,
     pub store: Arc<dyn Store>,
     pub compute: Arc<dyn Compute>,
-    /// What `compute` can do.
+    pub rust: Option<Arc<dyn RustExecutor>>,
+    /// What those two can do.
     pub capabilities: Capabilities,
     /// The memory that the peer may use, in bytes.
     pub memory_bytes: u64,
@@ -177,7 +178,7 @@ pub(super) fn open_local_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: 
 }
 
 async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts) -> Result<StartedPeer> {
-    let PeerParts { network, store, compute, capabilities, memory_bytes, files, info, role, join, form } = parts;
+    let PeerParts { network, store, compute, rust, capabilities, memory_bytes, files, info, role, join, form } = parts;
     let (incarnation, version) = (next_incarnation(&*store, &*clock)?, capabilities.version(&info.version));
     let configured = PeerInfo { id: network.peer(), incarnation, version, ..info };
     let mut info = remembered_role(&*store, configured, &role)?;
@@ -192,6 +193,7 @@ async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts
         transport: transport.clone(),
         store: store.clone(),
         compute,
+        rust,
         clock,
         rng,
         spawner: spawner.clone(),

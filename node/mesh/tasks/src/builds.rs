@@ -3,8 +3,8 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use shoal_messages::{BuildRule, Capability, UNNAMED_BUILD};
-use shoal_types::{Error, PeerId, Result};
+use shoal_messages::{Capability, UNNAMED_BUILD};
+use shoal_types::{BuildRule, Error, PeerId, Result};
 
 use crate::{Submission, Tasks};
 

@@ -1,8 +1,9 @@
-//! The [`Compute`] of a peer that runs a user's tasks and has no query engine.
+//! The [`RustExecutor`] of a peer: it plans and runs a user's tasks.
 
 mod attempt;
 mod outputs;
 pub(crate) mod shipped;
+mod without_engine;
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
@@ -10,13 +11,12 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use futures::future::{self, BoxFuture, FutureExt};
 use shoal_chunker::{CutLimits, SpoolDir};
-use shoal_ports::{Clock, Compute, Cut, Cutter, FrameStream, Planning, Spawner, Spool, TaskIo};
+use shoal_ports::{Clock, Compute, FrameStream, Planning, RustExecutor, Spawner, TaskIo};
 use shoal_runtime::{ActorRunner, Peer};
-use shoal_types::{
-    Error, Format, JobId, JobPlan, OutputId, PeerId, Query, QuerySource, Result, TaskReport, TaskSpec, wire,
-};
+use shoal_types::{JobId, JobPlan, OutputId, PeerId, Result, RustJob, TaskReport, TaskSpec, wire};
 
 use self::outputs::Outputs;
+use self::without_engine::WithoutEngine;
 use crate::actor::ActorTypes;
 use crate::handles::{ChunkAccess, HandleStore, Lease};
 use crate::pipeline::planner;
@@ -103,6 +103,18 @@ impl TaskCompute {
         self.0.workers.get_or_init(|| workers);
     }
 
+    /// Has the outputs of tasks count as exchange memory of the peer's engine, and spill when that has no room.
+    pub fn share_memory_with(&self, engine: Arc<dyn Compute>) {
+        self.0.budget.engine.get_or_init(|| engine);
+    }
+
+    /// What stands for the engine in a peer that has none.
+    pub fn without_engine(&self) -> Arc<dyn Compute> {
+        let TaskComputeConfig { peer, spill_dir, small_chunks, .. } = &self.0.config;
+        let (spill_dir, cut_limits) = (spill_dir.clone(), small_chunks.unwrap_or_default());
+        Arc::new(WithoutEngine { peer: *peer, spill_dir, cut_limits })
+    }
+
     /// The data of broadcast values and cached datasets.
     pub fn handles(&self) -> &Arc<HandleStore> {
         &self.0.handles
@@ -120,23 +132,10 @@ impl TaskCompute {
     }
 }
 
-impl Compute for TaskCompute {
-    fn version(&self) -> String {
-        plan::ENGINE.into()
-    }
-
-    fn plan(&self, _: Query, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
-        future::err(Error::invalid("this peer has no query engine", "send SQL to a peer of shoal up")).boxed()
-    }
-
-    fn plan_source(
-        &self,
-        source: QuerySource,
-        _: u64,
-        planning: Arc<dyn Planning>,
-    ) -> BoxFuture<'static, Result<JobPlan>> {
+impl RustExecutor for TaskCompute {
+    fn plan(&self, job: RustJob, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         let reducer_input_bytes = self.0.config.small_chunks.map(|limits| limits.target_bytes as u64);
-        match RequestHead::decode(&source) {
+        match RequestHead::decode(&job) {
             Ok((head, JobInput::Pipeline(input))) => {
                 planner::plan(head, input, PlanContext { planning, peer: self.0.clone() }).boxed()
             }
@@ -145,8 +144,8 @@ impl Compute for TaskCompute {
         }
     }
 
-    fn is_write(&self, source: &QuerySource) -> bool {
-        wire::decode_prefix::<RequestHead>(&source.bytes).is_ok_and(|(head, _)| head.output.is_some())
+    fn is_write(&self, job: &RustJob) -> bool {
+        wire::decode_prefix::<RequestHead>(&job.request).is_ok_and(|(head, _)| head.output.is_some())
     }
 
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {
@@ -165,35 +164,5 @@ impl Compute for TaskCompute {
     fn forget(&self, job: JobId) {
         self.0.outputs.forget(job);
         self.0.forget_in_workers(job);
-    }
-
-    fn cutter(&self, name: &str, format: Format) -> Box<dyn Cutter> {
-        let TaskComputeConfig { spill_dir, small_chunks, .. } = &self.0.config;
-        let cutter = shoal_chunker::cutter(spill_dir.clone(), name, format, small_chunks.unwrap_or_default());
-        cutter.unwrap_or_else(|| {
-            let what = format!("'{name}' is {}, which only a peer with the query engine can cut", format.as_str());
-            Box::new(RefusingCutter(Error::invalid(what, "put it with shoal put, at a peer of shoal up in this mesh")))
-        })
-    }
-
-    fn spool(&self) -> Option<Box<dyn Spool>> {
-        self.0.config.spill_dir.clone().map(SpoolDir::spool)
-    }
-
-    fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool {
-        shoal_chunker::ends_record(name, format, bytes)
-    }
-}
-
-/// Fails a put. Every kind of peer must cut an object into the same chunks.
-struct RefusingCutter(Error);
-
-impl Cutter for RefusingCutter {
-    fn push(&mut self, _: Bytes) -> Result<Vec<Cut>> {
-        Err(self.0.clone())
-    }
-
-    fn finish(&mut self) -> Result<Vec<Cut>> {
-        Err(self.0.clone())
     }
 }

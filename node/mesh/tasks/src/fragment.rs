@@ -8,15 +8,12 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_messages::{BuildRule, TASK_ANSWER_MARK};
-use shoal_types::{ChunkRef, Error, Format, ProgramOutput, Result, wire};
+use shoal_messages::TASK_ANSWER_MARK;
+use shoal_types::{BuildRule, ChunkRef, Error, Format, ProgramOutput, Result, wire};
 
 use crate::pipeline::destination::Destination;
 use crate::pipeline::step::PipelineStep;
 use crate::task::TaskIdentity;
-
-/// Precedes the fragment of a job with shipped code, so that a peer can tell it from those of its engine.
-pub(crate) const SHIPPED_MARK: &[u8] = b"\0shoal shipped\0";
 
 /// The most bytes of the parts of one stage. With the rest of its job they fit into a record.
 const PARTS_BYTES_MAX: usize = 96 << 20;
@@ -110,8 +107,7 @@ impl Fragment {
             let what = format!("the names and small objects of one job have at most {} MiB", PARTS_BYTES_MAX >> 20);
             return Err(Error::invalid(what, "run it over fewer objects at a time, or join small ones into larger"));
         }
-        let mark = if self.scope.builds.shipment().is_some() { SHIPPED_MARK } else { &[] };
-        let mut bytes = [mark, &wire::encode(self)?].concat();
+        let mut bytes = Vec::from(wire::encode(self)?);
         let mut end = 0;
         for part in parts {
             end += part.len() as u32;
@@ -123,7 +119,7 @@ impl Fragment {
 
     /// Reads a fragment and the part of one task, which is empty in a stage without parts.
     pub(crate) fn decode(bytes: &Bytes, partition: u32) -> Result<(Self, Bytes)> {
-        let (fragment, rest) = wire::decode_prefix::<Self>(bytes.strip_prefix(SHIPPED_MARK).unwrap_or(bytes))?;
+        let (fragment, rest) = wire::decode_prefix::<Self>(bytes)?;
         if fragment.parts == 0 {
             return Ok((fragment, Bytes::new()));
         }

@@ -5,7 +5,7 @@
 //!    (a typed name)   (Submission)                     (the function in Tasks, on a thread)
 //! ```
 //!
-//! [`TaskCompute`] takes the place of the query engine in a peer. See `docs/design/tasks.md`.
+//! [`TaskCompute`] is the executor of these jobs in a peer. See `docs/design/tasks.md`.
 //!
 //! This crate is internal to Shoal and may change in any release: programs use its items through `shoal-mesh`.
 
@@ -16,7 +16,6 @@ mod builds;
 mod cancellation;
 mod chunk;
 mod compute;
-mod dispatch;
 mod encoding;
 mod fragment;
 mod handles;
@@ -42,7 +41,6 @@ pub use blocking::wait_for;
 pub use cancellation::{is_cancelled, task_depth};
 pub use chunk::Chunk;
 pub use compute::{TaskCompute, TaskComputeConfig, TaskThreads};
-pub use dispatch::DispatchingCompute;
 pub use handles::{
     Broadcast, BroadcastObject, Cached, CachedPartition, EncodedRows, EncodedValue, FromObject, Handle, HandleStore,
 };

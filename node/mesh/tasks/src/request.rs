@@ -4,8 +4,7 @@ use std::marker::PhantomData;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_messages::BuildRule;
-use shoal_types::{JobWork, ProgramOutput, Query, QuerySource, Result, wire};
+use shoal_types::{BuildRule, ProgramOutput, Result, RustJob, wire};
 
 use crate::builds::inherited_rule;
 use crate::encoding::encode;
@@ -67,7 +66,7 @@ pub(crate) struct RequestHead {
     /// Keeps the data of the handles in the input. Only the submitter has it.
     #[serde(skip)]
     pub(crate) lease: Lease,
-    /// It is in the job's front end, where the coordinator reads it.
+    /// It is a field of the [`RustJob`], where the coordinator reads it.
     #[serde(skip)]
     pub(crate) builds: BuildRule,
     /// The most files of the output. If it is set, it follows the input.
@@ -146,13 +145,14 @@ impl<T> TaskRequest<T> {
         TaskRequest { head: RequestHead { output, ..self.head }, input: self.input, results: PhantomData }
     }
 
-    pub(crate) fn to_work(&self) -> Result<JobWork> {
-        let bytes = match self.head.files_max {
+    pub(crate) fn to_job(&self) -> Result<RustJob> {
+        let request = match self.head.files_max {
             Some(files_max) => wire::encode(&(&self.head, &self.input, files_max))?,
             None => wire::encode(&(&self.head, &self.input))?,
         };
-        let source = QuerySource { front_end: self.head.builds.front_end(&self.head.task.capability()), bytes };
-        Ok(JobWork::Source { source, query: Query::new(self.head.title(&self.input)) })
+        let RequestHead { task, builds, .. } = &self.head;
+        let title = self.head.title(&self.input);
+        Ok(RustJob { title, task: task.name.clone(), version: task.version, builds: builds.clone(), request })
     }
 }
 
@@ -174,11 +174,11 @@ impl<T> TaskRequest<T> {
 }
 
 impl RequestHead {
-    /// Reads what [`TaskRequest::to_work`] has written.
-    pub(crate) fn decode(source: &QuerySource) -> Result<(Self, JobInput)> {
-        let ((head, input), rest) = wire::decode_prefix::<(Self, JobInput)>(&source.bytes)?;
+    /// Reads what [`TaskRequest::to_job`] has written.
+    pub(crate) fn decode(job: &RustJob) -> Result<(Self, JobInput)> {
+        let ((head, input), rest) = wire::decode_prefix::<(Self, JobInput)>(&job.request)?;
         let files_max = (!rest.is_empty()).then(|| crate::encoding::decode(rest)).transpose()?;
-        Ok((Self { builds: BuildRule::of_front_end(&source.front_end), files_max, ..head }, input))
+        Ok((Self { builds: job.builds.clone(), files_max, ..head }, input))
     }
 
     pub(crate) fn scope(&self) -> TaskScope {

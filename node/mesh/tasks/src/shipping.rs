@@ -6,8 +6,7 @@ use std::panic::Location;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use shoal_messages::{RegistryFingerprint, WorkerLimits};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, RegistryFingerprint, Result, WorkerLimits};
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::task::{TaskIdentity, signature_of};

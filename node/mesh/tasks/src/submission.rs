@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
 use shoal_runtime::Peer;
-use shoal_types::{JobOptions, RequestId, Result};
+use shoal_types::{JobOptions, JobWork, RequestId, Result};
 
 use crate::fragment::answer_header;
 use crate::plan::check_file_limit;
@@ -101,7 +101,7 @@ impl<T: Value> IntoFuture for Submission<T> {
             }
             let header = answer_header(&request.head.task, is_stored);
             let values = store_large_values(&peer, &mut request.input).await?;
-            let answer = peer.submit(request.to_work()?, options, Vec::from_iter(values)).await?;
+            let answer = peer.submit(JobWork::Rust(request.to_job()?), options, Vec::from_iter(values)).await?;
             if !options.is_detached {
                 return Ok(Job::of_answer(answer, header).with_lease(request.head.lease));
             }

@@ -50,6 +50,7 @@ pub fn ports(transport: Arc<Network>) -> Ports {
         transport,
         store: Arc::new(Store::default()),
         compute: Arc::new(Compute::default()),
+        rust: None,
         clock: Arc::new(Time::default()),
         rng: Arc::new(Numbers::default()),
         spawner: Arc::new(Tasks::default()),
@@ -378,10 +379,6 @@ impl Drop for Pondered {
 }
 
 impl shoal_ports::Compute for Compute {
-    fn version(&self) -> String {
-        "none".into()
-    }
-
     fn plan(&self, query: Query, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         match query.sql.as_str() {
             WAIT => std::future::pending().boxed(),

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use shoal_cluster::common::lock;
-use shoal_messages::{BuildRule, Capability};
-use shoal_types::{Error, JobWork, PeerId, PeerInfo};
+use shoal_messages::Capability;
+use shoal_types::{BuildRule, Error, JobWork, PeerId, PeerInfo};
 
 use super::KnownCapabilities;
 use super::executors::Executor;
@@ -45,17 +45,16 @@ impl KnownCapabilities {
 
     /// Decides the builds of a job that is submitted here. They are recorded with its work, and never change.
     pub(crate) async fn pin_builds(&self, work: &mut JobWork) {
-        let Some(task) = Capability::task_of(work) else { return };
-        let mut preferred = match BuildRule::of_work(work) {
+        let JobWork::Rust(job) = work else { return };
+        let task = Capability::task_of(job);
+        let mut preferred = match &job.builds {
             BuildRule::Any if self.own.contains(&Capability::one_build()) => BTreeSet::new(),
             BuildRule::Any | BuildRule::Only(_) | BuildRule::Shipped(_) => return,
-            BuildRule::Prefer(builds) => builds,
+            BuildRule::Prefer(builds) => builds.clone(),
         };
         preferred.insert(self.own.build().to_owned());
         let chosen = if self.own.contains(&task) { preferred } else { self.choose_builds(&task, preferred).await };
-        if let JobWork::Source { source, .. } = work {
-            source.front_end = BuildRule::Only(chosen).front_end(&task);
-        }
+        job.builds = BuildRule::Only(chosen);
     }
 
     /// Returns the preferred builds, unless only others have the task. Then it is the one with the most slots.

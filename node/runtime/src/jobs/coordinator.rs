@@ -71,7 +71,7 @@ use crate::jobs::coordinator::follower_link::{FollowerHandle, FollowerId, Follow
 use crate::jobs::coordinator::program_reports::TaskReports;
 use crate::jobs::coordinator::takeover::SalvageByPeer;
 use crate::jobs::record::stored_answer::StoredAnswer;
-use crate::jobs::record::{JobEnding, JobProgress, JobRecord, RecordWriteOutcome, RecordWriter, title_of};
+use crate::jobs::record::{JobEnding, JobProgress, JobRecord, RecordWriteOutcome, RecordWriter};
 use crate::jobs::tables::Tables;
 use crate::jobs::worker::waiters::SlotLoan;
 
@@ -268,7 +268,7 @@ impl Actor for Coordinator {
         let runs_programs =
             matches!(origin, JobOrigin::Subquery { runs_programs: true, .. }) || jobs.calls_programs(&work);
         let mut state = CoordinatorState {
-            title: title_of(&work),
+            title: work.title(),
             phase: CoordinatorPhase::Queued,
             step: None,
             plans: 0,
@@ -425,7 +425,7 @@ impl CoordinatorState {
         self.tick_after(if matches!(self.phase, CoordinatorPhase::Queued) { QUEUED_TICK } else { TICK });
         if let Some(ms) = self.record.options.timeout_ms.filter(|ms| self.age() >= Duration::from_millis(*ms)) {
             let what = format!("the job has not ended within its timeout of {:?}", Duration::from_millis(ms));
-            let hint = match shoal_messages::Capability::task_of(&self.work) {
+            let hint = match self.work.as_rust() {
                 Some(_) => "give it more time with Submission::timeout",
                 None => "give it more time: --timeout of shoal sql, --job-timeout of shoal run",
             };

@@ -180,7 +180,7 @@ impl JobRecord {
         let summary = JobSummary {
             id: self.job,
             coordinator: self.coordinator,
-            title: without_url_secrets(&title_of(work)),
+            title: without_url_secrets(&work.title()),
             state,
             submitted_ms: self.submitted_ms,
             elapsed_ms: now_ms.saturating_sub(self.submitted_ms),
@@ -195,19 +195,12 @@ impl JobRecord {
             summary,
             options: self.options,
             takeovers: self.epoch,
-            runs_programs: matches!(**work, JobWork::Program { .. }),
-            is_query: !matches!(**work, JobWork::Program { .. }),
+            runs_programs: matches!(**work, JobWork::Program(_)),
+            is_query: !matches!(**work, JobWork::Program(_)),
             has_answer: false,
             kept_until_ms: None,
             waits: vec![JobWait::Takeover { coordinator: self.coordinator }],
         }
-    }
-}
-
-pub(super) fn title_of(work: &JobWork) -> String {
-    match work {
-        JobWork::Query(query) | JobWork::Source { query, .. } => query.sql.clone(),
-        JobWork::Program { job, .. } => job.title(),
     }
 }
 

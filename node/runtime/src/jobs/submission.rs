@@ -100,7 +100,7 @@ impl Jobs {
                     let (earlier, etag) = self.earlier_run(&record).await?;
                     check_answer(&earlier, &record)?;
                     check_verified(&earlier, &record)?;
-                    let may_repeat = record.work().is_some_and(|work| !matches!(**work, JobWork::Program { .. }));
+                    let may_repeat = record.work().is_some_and(|work| !matches!(**work, JobWork::Program(_)));
                     let runs_again = earlier.is_unsettled() || is_tried_again(&earlier, &options);
                     if !runs_again || !may_repeat || earlier.job == record.job {
                         return Ok(Answer { is_repeated: true, ..self.join(earlier.job, &record) });
@@ -170,7 +170,7 @@ impl Jobs {
             is_step: false,
             runs_programs,
             reach: Reach::ALL,
-            task_front_end: None,
+            rust: None,
             terms,
         };
         Ok((id, Arc::new(Tables::of(self, Query::new("a subquery of a description"), planned))))
@@ -185,10 +185,7 @@ impl Jobs {
 
     /// Runs a part of a query, whose plan is given. It has no record, and does not wait in the queue.
     pub(crate) fn submit_subquery(self: &Arc<Self>, plan: JobPlan, query: Query, whole: &PlannedJob) -> Result<Answer> {
-        let work = Arc::new(match whole.task_front_end.clone() {
-            Some(front_end) => JobWork::Source { source: QuerySource { front_end, bytes: Default::default() }, query },
-            None => JobWork::Query(query),
-        });
+        let work = Arc::new(whole.rust.clone().map_or(JobWork::Query(query), JobWork::Rust));
         let record = JobRecord {
             job: self.new_job_id(None),
             options: JobOptions { priority: whole.priority, ..JobOptions::default() },
@@ -254,16 +251,17 @@ impl Jobs {
         match work {
             JobWork::Query(query) => self.ports.compute.is_write(&QuerySource::sql(&query.sql)),
             JobWork::Source { source, .. } => self.ports.compute.is_write(source),
-            JobWork::Program { job, .. } => job.output.is_some(),
+            JobWork::Program(job) => job.output.is_some(),
+            JobWork::Rust(job) => self.ports.rust.as_ref().is_some_and(|rust| rust.is_write(job)),
         }
     }
 
     /// Whether the work runs programs.
     pub(crate) fn calls_programs(&self, work: &JobWork) -> bool {
         match work {
-            JobWork::Query(_) => false,
+            JobWork::Query(_) | JobWork::Rust(_) => false,
             JobWork::Source { source, .. } => self.ports.compute.calls_programs(source),
-            JobWork::Program { .. } => true,
+            JobWork::Program(_) => true,
         }
     }
 
@@ -372,14 +370,12 @@ fn digest(caller: &Caller, work: &JobWork) -> Result<[u8; 32]> {
     let names = |query: &Query| query.tables.keys().cloned().collect::<Vec<_>>();
     let bytes = match work {
         JobWork::Query(query) => wire::encode(&(&query.sql, names(query)))?,
-        JobWork::Source { source, query } => {
-            // A request finds its job from any build.
-            let front_end = Capability::task_of(work).map_or(source.front_end.clone(), |task| task.as_str().into());
-            wire::encode(&(QuerySource { front_end, bytes: source.bytes.clone() }, names(query)))?
-        }
-        JobWork::Program { job, options } => {
+        JobWork::Source { source, query } => wire::encode(&(source, names(query)))?,
+        // A request finds its job from any build. The empty list of tables is part of the stored digests.
+        JobWork::Rust(job) => wire::encode(&(Capability::task_of(job), &job.request, Vec::<String>::new()))?,
+        JobWork::Program(job) => {
             let files: Vec<_> = job.files.iter().map(|file| (&file.path, &file.content.etag)).collect();
-            wire::encode(&(&job.input, &job.map, &job.combine, &job.reduce, &job.output, files, options))?
+            wire::encode(&(&job.input, &job.map, &job.combine, &job.reduce, &job.output, files, &job.options))?
         }
     };
     let key = caller.key().map_or(&[][..], |key| key.id.as_bytes().as_slice());

@@ -21,7 +21,7 @@ use shoal_objects::metadata::listing::ScanDetail;
 use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
     Caller, ChunkId, Error, ErrorCode, JobId, JobPlan, JobTerms, ObjectName, ProgramReport, Query, QuerySource, Reach,
-    RemoteFile, ReplicationFactor, Result, is_remote_url,
+    RemoteFile, ReplicationFactor, Result, RustJob, is_remote_url,
 };
 
 use crate::jobs::tables::remote::RemoteFiles;
@@ -65,8 +65,8 @@ pub(crate) struct PlannedJob {
     pub(crate) runs_programs: bool,
     /// Where it may read, whatever the caller may.
     pub(crate) reach: Reach,
-    /// Names its Rust task and its builds, whose peers also run its subqueries.
-    pub(crate) task_front_end: Option<String>,
+    /// Set if it is a Rust job, whose peers also run its subqueries. It has no request, so that those count as no writes.
+    pub(crate) rust: Option<RustJob>,
     pub(crate) terms: Arc<JobTerms>,
 }
 
@@ -122,6 +122,9 @@ impl Tables {
 
     /// Replaces a finished plan by its answer, if the mesh has kept that.
     pub(super) async fn reuse_answer(&self, plan: JobPlan) -> Result<JobPlan> {
+        if self.planned.rust.is_some() {
+            return Ok(plan);
+        }
         match self.jobs.find_answer(&plan, &self.planned, self.query.task_memory_bytes).await {
             Lookup::Hit(frames) => {
                 lock(&self.known).report.count(ProgramReport::REUSED, "answers", 1);

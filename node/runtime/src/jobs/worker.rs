@@ -228,7 +228,7 @@ impl WorkerState {
             let io = WorkerIo::new(jobs.clone()).with_terms(job_terms);
             // Processes never get more than the peer's slots.
             let io = if terms.runs_programs { io } else { io.lending_its_slot() };
-            let run = std::pin::pin!(jobs.run_task(spec, Arc::new(io), fragment));
+            let run = std::pin::pin!(jobs.run_task(spec, Arc::new(io), fragment, terms.is_rust));
             let result = match select(background::catch_panic(run), cancelled).await {
                 Either::Left((result, _)) => Some(result.flatten()),
                 Either::Right(_) => None,
@@ -277,7 +277,7 @@ impl WorkerState {
             RetentionDecision::Forget => {
                 tracing::info!(%job, "dropped the outputs of a job whose coordinator is gone");
                 self.drop_tasks(job);
-                self.jobs.ports.compute.forget(job);
+                self.jobs.ports.forget_outputs(job);
                 self.jobs.stored.forget(job);
             }
         }
@@ -294,7 +294,7 @@ impl WorkerState {
         // The end of a task's flow would stop it too, but arrives behind all bytes that
         // are on their way here.
         self.drop_tasks(job);
-        self.jobs.ports.compute.release(job);
+        self.jobs.ports.release_outputs(job);
         self.jobs.stored.release(job);
         self.jobs.standbys.dismiss(job);
         if self.released.contains(&job) {
@@ -360,6 +360,7 @@ impl Jobs {
         mut spec: TaskSpec,
         io: Arc<WorkerIo>,
         fragment: Option<Bytes>,
+        is_rust: bool,
     ) -> Result<TaskResult> {
         if shared_pins::is_referring(&spec) {
             let shared = self.fetched_fragments.get(self, &spec).await?;
@@ -371,7 +372,10 @@ impl Jobs {
         };
         let output = spec.output;
         tracing::debug!(%output, job = %output.task.job, "runs a task");
-        let result = self.ports.compute.run(spec, fragment, io.clone()).await;
+        let result = match is_rust {
+            true => self.ports.require_rust()?.run(spec, fragment, io.clone()).await,
+            false => self.ports.compute.run(spec, fragment, io.clone()).await,
+        };
         // A user's error may quote rows. It goes to the job, which can be removed, and not to the log.
         if let Err(error) = &result
             && error.class() != shoal_types::ErrorClass::User

@@ -256,7 +256,7 @@ impl RunArgs {
             along.push(ProgramFile { path, is_executable, is_replaceable: false, content: content.content.clone() });
             stored.push(content);
         }
-        let work = JobWork::Program { job: Arc::new(request.job(along, Bytes::new())?), options: options.into() };
+        let work = JobWork::Program(Arc::new(request.job(options, along, Bytes::new())?));
         let answer = peer.with_terms(self.job_terms(None).await?).submit(work, self.job_options(), stored).await?;
         let mut output = Output::default();
         let received = Source::Here(answer.updates).receive(&mut output).await;

@@ -152,7 +152,31 @@ struct JobRequest {
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(try_from = "StoredJobSpec")]
 enum JobSpec {
+    Sql { text: String, params: Option<String> },
+    Script(String),
+    Task(shoal_types::RustJob),
+    Function(Bytes),
+}
+
+impl TryFrom<StoredJobSpec> for JobSpec {
+    type Error = &'static str;
+
+    fn try_from(spec: StoredJobSpec) -> Result<Self, Self::Error> {
+        Ok(match spec {
+            StoredJobSpec::Sql { text, params } => Self::Sql { text, params },
+            StoredJobSpec::Script(text) => Self::Script(text),
+            StoredJobSpec::Task { front_end, request, title } => {
+                Self::Task(super::rust_job::upgrade(&front_end, &request, &title).ok_or("a job names no task")?)
+            }
+            StoredJobSpec::Function(function) => Self::Function(function),
+        })
+    }
+}
+
+#[derive(Deserialize)]
+enum StoredJobSpec {
     Sql { text: String, params: Option<String> },
     Script(String),
     Task { front_end: String, request: Bytes, title: String },

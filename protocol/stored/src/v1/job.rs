@@ -96,7 +96,36 @@ enum JobProgress {
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(from = "StoredWork")]
 enum JobWork {
+    Query(Query),
+    Source { source: QuerySource, query: Query },
+    Program(Box<ProgramWithOptions>),
+    Rust(shoal_types::RustJob),
+}
+
+#[derive(Serialize)]
+struct ProgramWithOptions {
+    #[serde(flatten)]
+    job: ProgramJob,
+    options: ProgramOptions,
+}
+
+impl From<StoredWork> for JobWork {
+    fn from(work: StoredWork) -> Self {
+        match work {
+            StoredWork::Query(query) => Self::Query(query),
+            StoredWork::Source { source, query } => {
+                let rust = super::rust_job::upgrade(&source.front_end, &source.bytes, &query.sql);
+                rust.map_or(Self::Source { source, query }, Self::Rust)
+            }
+            StoredWork::Program { job, options } => Self::Program(Box::new(ProgramWithOptions { job: *job, options })),
+        }
+    }
+}
+
+#[derive(Deserialize)]
+enum StoredWork {
     Query(Query),
     Source { source: QuerySource, query: Query },
     Program { job: Box<ProgramJob>, options: ProgramOptions },

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ProgramJob, ProgramOptions, Query, QuerySource, RequestId};
+use crate::{ProgramJob, Query, QuerySource, RequestId, RustJob, Shipment};
 
 /// The work of a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,10 +15,37 @@ pub enum JobWork {
         source: QuerySource,
         query: Query,
     },
-    Program {
-        job: Arc<ProgramJob>,
-        options: ProgramOptions,
-    },
+    Program(Arc<ProgramJob>),
+    Rust(RustJob),
+}
+
+impl JobWork {
+    /// What listings call the job.
+    pub fn title(&self) -> String {
+        match self {
+            Self::Query(query) | Self::Source { query, .. } => query.sql.clone(),
+            Self::Program(job) => job.title(),
+            Self::Rust(job) => job.title.clone(),
+        }
+    }
+
+    /// See [`Query::task_memory_bytes`].
+    pub fn task_memory_bytes(&self) -> u64 {
+        match self {
+            Self::Query(query) | Self::Source { query, .. } => query.task_memory_bytes,
+            Self::Program(job) => job.task_memory_bytes,
+            Self::Rust(_) => Query::TASK_MEMORY_BYTES,
+        }
+    }
+
+    pub fn as_rust(&self) -> Option<&RustJob> {
+        if let Self::Rust(job) = self { Some(job) } else { None }
+    }
+
+    /// The code that travels with the job.
+    pub fn shipment(&self) -> Option<&Arc<Shipment>> {
+        self.as_rust()?.builds.shipment()
+    }
 }
 
 /// How a job is run and kept.

@@ -14,6 +14,8 @@ pub struct TaskTerms {
     pub priority: i32,
     /// Whether the task starts processes, which never get more than the peer's slots.
     pub runs_programs: bool,
+    /// Whether the executor of Rust tasks runs it, and not the engine.
+    pub is_rust: bool,
 }
 
 /// Whether a peer coordinates a job.

@@ -46,7 +46,7 @@ impl JobTerms {
     /// Checks that the terms fit each other and the work.
     pub fn check(&self, work: &JobWork) -> Result<()> {
         let refuse = |what: &str, hint: &str| Err(Error::invalid(what, hint));
-        if !matches!(work, JobWork::Program { .. }) && (self.reuse.is_some() || self.rows_per_task.is_some()) {
+        if !matches!(work, JobWork::Program(_)) && (self.reuse.is_some() || self.rows_per_task.is_some()) {
             return refuse("reuse and rows_per_task are for programs and functions", "leave them out of a query");
         }
         if self.reuse.is_some() && (self.verifies || self.is_fresh) {

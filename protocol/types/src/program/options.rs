@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use super::{ProgramFile, ProgramInput, ProgramJob};
 use crate::{Error, Result};
 
-/// Further options of a [`ProgramJob`] over text or files. Start from [`Default`], and set fields.
+/// The options of a [`ProgramJob`] over text or files. Start from [`Default`], and set fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ProgramOptions {
@@ -26,50 +26,54 @@ pub struct ProgramOptions {
 impl ProgramOptions {
     /// The most retries that a job may ask for.
     pub const RETRIES_MAX: u32 = 100;
+}
 
+impl ProgramJob {
     /// Whether each object of the output appears as soon as its process has ended. Otherwise all
     /// appear at the end of the job.
-    pub fn publishes_early(&self, job: &ProgramJob) -> bool {
-        let adds = job.output.as_ref().is_some_and(|output| !output.overwrites);
-        adds && job.reduce.is_none() && (self.resumes || self.keeps_going)
+    pub fn publishes_early(&self) -> bool {
+        let adds = self.output.as_ref().is_some_and(|output| !output.overwrites);
+        adds && self.reduce.is_none() && (self.options.resumes || self.options.keeps_going)
     }
 
-    /// Checks that the job is within its bounds, and that these options fit it.
+    /// Checks that the job is within its bounds, and that its options fit it.
     ///
     /// # Errors
     /// [`Error::Invalid`], with the option at fault.
-    pub fn check(&self, job: &ProgramJob) -> Result<()> {
+    pub fn check(&self) -> Result<()> {
         let refuse = |what: &str, hint: &str| Err(Error::invalid(what, hint));
-        if let Some(reducers) = job.reducers.filter(|reducers| *reducers > ProgramJob::REDUCERS_MAX) {
-            let most = ProgramJob::REDUCERS_MAX;
+        if let Some(reducers) = self.reducers.filter(|reducers| *reducers > Self::REDUCERS_MAX) {
+            let most = Self::REDUCERS_MAX;
             return refuse(&format!("{reducers} reducers are too many"), &format!("ask for at most {most}"));
         }
-        if self.retries > Self::RETRIES_MAX {
-            let (retries, most) = (self.retries, Self::RETRIES_MAX);
+        if self.options.retries > ProgramOptions::RETRIES_MAX {
+            let (retries, most) = (self.options.retries, ProgramOptions::RETRIES_MAX);
             return refuse(&format!("{retries} retries are too many"), &format!("ask for at most {most}"));
         }
-        if matches!(job.input, ProgramInput::Query(_) | ProgramInput::Batches(_)) && *self != Self::default() {
+        if matches!(self.input, ProgramInput::Query(_) | ProgramInput::Batches(_))
+            && self.options != ProgramOptions::default()
+        {
             return refuse(
                 "a program that reads Arrow takes none of: header, keep_going, retries, resume, collect",
                 "leave them out",
             );
         }
-        if self.repeats_header && !matches!(job.input, ProgramInput::Lines(_)) {
+        if self.options.repeats_header && !matches!(self.input, ProgramInput::Lines(_)) {
             return refuse("--header is for files that are split, and this input is not", "leave it out");
         }
-        if job.output.is_none() && (self.resumes || self.collect.is_some()) {
+        if self.output.is_none() && (self.options.resumes || self.options.collect.is_some()) {
             return refuse("--resume and --collect need a folder for the output", "name one: --output FOLDER");
         }
-        if self.resumes && job.reduce.is_some() {
+        if self.options.resumes && self.reduce.is_some() {
             return refuse(
                 "a job that reduces cannot be resumed: each of its outputs depends on all input",
                 "map with --output and --resume first, then reduce that output with --map cat",
             );
         }
-        if self.resumes && job.output.as_ref().is_some_and(|output| output.overwrites) {
+        if self.options.resumes && self.output.as_ref().is_some_and(|output| output.overwrites) {
             return refuse("--resume keeps the output that is there, and --overwrite removes it", "give one of them");
         }
-        match &self.collect {
+        match &self.options.collect {
             Some(folder) if folder != "." && !ProgramFile::fits(folder) => refuse(
                 &format!("'{folder}' is not a folder in the working directory of a process"),
                 "name one, as --collect results, or the directory itself: --collect .",
@@ -103,9 +107,10 @@ mod tests {
             (resumes(), ProgramJob { reduce: Some("cat".into()), ..stored() }, "reduces"),
             (ProgramOptions { collect: Some("../up".into()), ..none() }, stored(), "../up"),
         ] {
-            let error = options.check(&job).unwrap_err().to_string();
+            let error = ProgramJob { options, ..job }.check().unwrap_err().to_string();
             assert!(error.contains(word), "{error}");
         }
-        assert_eq!(ProgramOptions { collect: Some(".".into()), ..resumes() }.check(&stored()), Ok(()));
+        let options = ProgramOptions { collect: Some(".".into()), ..resumes() };
+        assert_eq!(ProgramJob { options, ..stored() }.check(), Ok(()));
     }
 }

@@ -78,7 +78,8 @@ type Mapping = (Arc<dyn ExecutionPlan>, ProgramFeed, OutputNames);
 
 impl InputPlanner<'_> {
     async fn lines(&mut self, task_bytes_max: u64) -> Result<Mapping> {
-        let ProgramRequest { job, options, terms, .. } = self.request;
+        let ProgramRequest { job, terms, .. } = self.request;
+        let options = &job.options;
         let splitter = LineSplitter {
             snapshots: &self.snapshots,
             store: &self.store,
@@ -138,7 +139,7 @@ impl InputPlanner<'_> {
 
     fn arguments(&mut self, lines: &[String]) -> Result<Mapping> {
         let (template, ending) = (CommandTemplate::parse(&self.request.job.map)?, self.request.ending().to_owned());
-        let (done, has_byte_lines) = (self.existing.line_numbers(&ending), self.request.options.has_byte_lines);
+        let (done, has_byte_lines) = (self.existing.line_numbers(&ending), self.request.job.options.has_byte_lines);
         if let Some(last) = done.last().filter(|last| **last as usize > lines.len()) {
             return Err(Error::invalid(
                 format!("the output folder has the output of line {last}, and the list ends at line {}", lines.len()),

@@ -37,7 +37,7 @@ impl ExistingOutput {
         let folder = format!("{}/", output.folder.trim_end_matches('/'));
         let files = match planning.resolve(folder.clone()).await {
             Err(Error::NotFound { .. }) => Vec::new(),
-            Ok(_) if !request.options.resumes => {
+            Ok(_) if !request.job.options.resumes => {
                 return Err(Error::invalid(
                     format!("there is something in '{folder}' already"),
                     "name another folder, replace what is there with --overwrite, or complete it with --resume",

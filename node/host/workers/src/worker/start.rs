@@ -3,11 +3,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use shoal_messages::Executable;
 use shoal_ports::Program;
 use shoal_programs::LocalPrograms;
 use shoal_tasks::worker::{Channel, Link, PID_VARIABLE, Setup, Side, VERSION};
-use shoal_types::{Error, JobId, ProgramLimits, Result};
+use shoal_types::{Error, Executable, JobId, ProgramLimits, Result};
 use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, oneshot};
 use tokio_util::sync::CancellationToken;

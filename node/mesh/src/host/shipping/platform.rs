@@ -3,8 +3,7 @@
 use std::env::consts::{ARCH, OS};
 use std::path::Path;
 
-use shoal_messages::{Executable, ExecutablePlatform, Shipment};
-use shoal_types::{Error, Result};
+use shoal_types::{Error, Executable, ExecutablePlatform, Result, Shipment};
 
 use super::elf;
 use crate::host::executable::{MACH_O_MAGIC, elf_segments, integer};

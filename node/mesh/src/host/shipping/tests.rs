@@ -2,7 +2,7 @@ use std::fs;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
-use shoal_messages::ExecutablePlatform;
+use shoal_types::ExecutablePlatform;
 use tempfile::TempDir;
 
 use super::*;

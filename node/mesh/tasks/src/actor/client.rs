@@ -9,10 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use shoal_actor::{Batch, CallerId, Creation, check_name};
-use shoal_messages::Shipment;
 use shoal_ports::Clock;
 use shoal_runtime::{ActorAnswer, ActorRequest, ActorWork, Peer};
-use shoal_types::{Error, ErrorClass, ObjectName, Result};
+use shoal_types::{Error, ErrorClass, ObjectName, Result, Shipment};
 
 use super::shipping::ActorShipping;
 use super::{Actor, bytes_of, class_of};

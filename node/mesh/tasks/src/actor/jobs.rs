@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::Serialize;
 use shoal_actor::{JobRequest, JobSpec};
-use shoal_types::{Error, JobWork, Result};
+use shoal_types::{Error, Result};
 
 use super::ActorContext;
 use crate::encoding::{decode, encode_json};
@@ -21,12 +21,7 @@ pub struct JobOutcome {
 impl ActorContext {
     /// Starts a task or a pipeline once the state is stored. Its outcome arrives exactly once, with `tag`.
     pub fn start_task<K: Task>(&mut self, tag: &str, task: K, input: impl Input<K>) {
-        let spec = TaskRequest::new(task, input).and_then(|request| match request.to_work()? {
-            JobWork::Source { source, query } => {
-                Ok(JobSpec::Task { front_end: source.front_end, request: source.bytes, title: query.sql })
-            }
-            JobWork::Query(_) | JobWork::Program { .. } => Err(Error::bug("a task has no front end")),
-        });
+        let spec = TaskRequest::new(task, input).and_then(|request| request.to_job()).map(JobSpec::Task);
         self.start_job(tag, spec);
     }
 

@@ -6,9 +6,8 @@ use std::sync::{Arc, OnceLock};
 
 use futures::future::BoxFuture;
 use shoal_actor::{ActorCode, ShippedCode, ShippedFiles};
-use shoal_messages::Shipment;
 use shoal_runtime::{ActorAnswer, ActorRequest};
-use shoal_types::{ChunkId, Error, Result};
+use shoal_types::{ChunkId, Error, Result, Shipment};
 
 use super::ActorBody;
 

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
-use shoal_messages::Shipment;
 use shoal_ports::{FrameStream, TaskIo};
 use shoal_runtime::HeldChunks;
-use shoal_types::{Error, JobId, OutputId, PeerId, Result, TaskReport, TaskSpec};
+use shoal_types::{Error, JobId, OutputId, PeerId, Result, Shipment, TaskReport, TaskSpec};
 
 use super::attempt::{Assignment, execute};
 use super::{Finished, Shared};

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use shoal_messages::Shipment;
 use shoal_runtime::{ActorRequest, TurnInput};
-use shoal_types::{ChunkId, ChunkRef, JobId, JobWork, OutputId, PeerId, TaskSpec};
+use shoal_types::{ChunkId, ChunkRef, JobId, OutputId, PeerId, RustJob, Shipment, TaskSpec};
 
 /// The worker's first message. Both ends must agree on it, because any release may change the other messages.
 pub const VERSION: &str = concat!("Shoal ", env!("CARGO_PKG_VERSION"), ", worker protocol 1");
@@ -53,7 +52,7 @@ pub enum Callback {
     /// The answer is a sequence with the object's bytes.
     GetObject(String),
     /// The answer is a sequence with the frames of the job's answer. Closing the channel cancels the job.
-    RunJob(Box<JobWork>),
+    RunJob(Box<RustJob>),
     /// The answer is an `ActorAnswer`.
     AskActor(Box<ActorRequest>),
 }

@@ -63,7 +63,7 @@ async fn dispatch(compute: &TaskCompute, peer: PeerClient, channel: &Channel) ->
         }
         Call::Turn(turn) => channel.send_value(&compute.actor_runner().run(*turn).await?).await,
         Call::Forget(job) => {
-            shoal_ports::Compute::forget(compute, job);
+            shoal_ports::RustExecutor::forget(compute, job);
             Ok(())
         }
     }

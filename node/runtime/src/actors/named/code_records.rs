@@ -10,12 +10,11 @@ use bytes::BytesMut;
 use futures::TryStreamExt;
 use shoal_actor::{ActorCode, ShippedCode, ShippedFiles};
 use shoal_cluster::common::lock;
-use shoal_messages::Shipment;
 use shoal_objects::chunks::temporary;
 use shoal_objects::gc::holds::Hold;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
-use shoal_types::{ChunkId, Error, Etag, Format, Manifest, ObjectName, Result, units};
+use shoal_types::{ChunkId, Error, Etag, Format, Manifest, ObjectName, Result, Shipment, units};
 
 use super::NamedActors;
 use super::records::{code_name, no_code};

@@ -7,8 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{Either, pending, select};
 use shoal_actor::{Activity, ActorClass, ActorCode, Call, Input, JobEnd, JobSpec, PendingJob};
-use shoal_messages::{BuildRule, Capability};
-use shoal_types::{Error, ErrorClass, JobWork, ObjectName, Query, QuerySource, RequestId, Result};
+use shoal_types::{BuildRule, Error, ErrorClass, JobWork, ObjectName, Query, QuerySource, RequestId, Result};
 
 use super::activation::{Activation, Mail};
 use super::{NamedActors, TurnInput};
@@ -71,27 +70,25 @@ impl NamedActors {
 
     async fn run_job(self: &Arc<Self>, job: &ActorJob) -> Result<JobEnd> {
         let PendingJob { request, owner, attempt, is_restored } = &job.pending;
-        let (source, title) = match &request.spec {
+        let sql = |source, text: &str| JobWork::Source { source, query: Query::new(text) };
+        let mut work = match &request.spec {
             JobSpec::Function(function) => return self.run_function(job, function.clone()).await,
-            JobSpec::Sql { text, params: None } => (QuerySource::sql(text), text),
-            JobSpec::Sql { text, params } => (json_source(WITH_PARAMETERS, text, params.as_deref()), text),
-            JobSpec::Script(text) => (json_source(SCRIPT, text, None), text),
-            JobSpec::Task { front_end, request, title } => {
-                (QuerySource { front_end: front_end.clone(), bytes: request.clone() }, title)
-            }
+            JobSpec::Sql { text, params: None } => sql(QuerySource::sql(text), text),
+            JobSpec::Sql { text, params } => sql(json_source(WITH_PARAMETERS, text, params.as_deref()), text),
+            JobSpec::Script(text) => sql(json_source(SCRIPT, text, None), text),
+            JobSpec::Task(rust) => JobWork::Rust(rust.clone()),
         };
-        let mut work = JobWork::Source { source, query: Query::new(title) };
-        let task = Capability::task_of(&work);
         // Only the engine can tell whether a statement writes, and it does not look into scripts.
         let is_script = matches!(request.spec, JobSpec::Script(_));
-        let may_write =
-            || is_script || self.jobs.is_write(&work) || task.is_none() && !self.jobs.capabilities.has_engine();
+        let may_write = || {
+            is_script || self.jobs.is_write(&work) || work.as_rust().is_none() && !self.jobs.capabilities.has_engine()
+        };
         if *is_restored && may_write() {
             let what = "the actor was restored from a backup that was taken before this job had ended";
             return Ok(JobEnd::Outcome(Err(Error::unknown_outcome(what, "look at what it was to write"))));
         }
-        if let (Some(task), Some(code), JobWork::Source { source, .. }) = (task, job.class.code.shipped(), &mut work) {
-            source.front_end = BuildRule::Shipped(self.read_shipment(job.actor.bucket(), code).await?).front_end(&task);
+        if let (Some(code), JobWork::Rust(rust)) = (job.class.code.shipped(), &mut work) {
+            rust.builds = BuildRule::Shipped(self.read_shipment(job.actor.bucket(), code).await?);
         }
         let mut id = [0; 16];
         let seed = format!("attempt {attempt} at job {} of {}", job.id, job.actor);

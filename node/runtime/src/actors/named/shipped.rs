@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use shoal_actor::{ActorClass, ActorCode, CodeSource, ShippedCode};
-use shoal_messages::Shipment;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, TaskIo};
-use shoal_types::{Error, ErrorClass, ErrorCode, Result};
+use shoal_types::{Error, ErrorClass, ErrorCode, Result, Shipment};
 
 use super::activation::{Activation, Waiting};
 use super::turns::Interruption;

@@ -1,7 +1,7 @@
 //! Tells the user when the peers that have a job's task run different builds.
 
-use shoal_messages::{BuildRule, Capability};
-use shoal_types::{Error, PeerId};
+use shoal_messages::Capability;
+use shoal_types::{BuildRule, Error, PeerId};
 
 use super::CoordinatorState;
 
@@ -14,18 +14,17 @@ const NOT_SHIPPED: &str = "the peers of shoal up run none of this program's task
 impl CoordinatorState {
     /// Notes the peers that are left out for their build, or that the job may mix builds.
     pub(super) fn warn_of_builds(&mut self) {
-        let Some(task) = Capability::task_of(&self.work) else { return };
-        let known = &self.jobs.capabilities;
+        let Some(job) = self.work.as_rust() else { return };
+        let (task, known) = (Capability::task_of(job), &self.jobs.capabilities);
         let could_ship = known.own.contains(&task) && !known.own.contains(&Capability::ships());
         if could_ship && !known.peers_with(&Capability::engine()).is_empty() {
             known.warn_once(NOT_SHIPPED);
             self.planning_report.warn(NOT_SHIPPED);
         }
-        let rule = BuildRule::of_work(&self.work);
         let by_build = self.jobs.capabilities.peers_by_build(&task);
         for (build, peers) in &by_build {
             let described = || self.describe_build(build, peers.keys());
-            let warning = match &rule {
+            let warning = match &job.builds {
                 BuildRule::Any if by_build.len() > 1 => {
                     format!("{task} may mix builds, which Tasks::one_build forbids; one is {}", described())
                 }
@@ -41,10 +40,10 @@ impl CoordinatorState {
 
     /// The error of a job without peers, if other builds have its task.
     pub(super) fn missing_build(&self, task: &Capability) -> Option<Error> {
-        let BuildRule::Only(builds) = BuildRule::of_work(&self.work) else { return None };
+        let BuildRule::Only(builds) = &self.work.as_rust()?.builds else { return None };
         let by_build = self.jobs.capabilities.peers_by_build(task);
         let others: Vec<_> = by_build.iter().map(|(build, peers)| self.describe_build(build, peers.keys())).collect();
-        let what = format!("no live peer of build {} has {task}; left out {}", list(&builds), others.join("; "));
+        let what = format!("no live peer of build {} has {task}; left out {}", list(builds), others.join("; "));
         let hint = "start a peer of that build, or submit the job from a build that the peers run";
         (!others.is_empty()).then(|| Error::invalid(what, hint))
     }

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::{Action, Job, JobConfig};
-use shoal_messages::{BuildRule, Capability, release_of};
+use shoal_messages::release_of;
 use shoal_ports::CommitSearch;
 use shoal_types::{
-    Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Reach, Result, Salvage, StageId,
+    Error, ErrorClass, FragmentId, JobEvent, JobPlan, JobWork, ProgramInput, Query, Reach, Result, RustJob, Salvage,
+    StageId,
 };
 
 use super::scan_homes::key_of_chunks;
@@ -118,7 +119,7 @@ impl CoordinatorState {
             is_step: false,
             runs_programs: self.runs_programs(),
             reach: Reach::ALL,
-            task_front_end: Capability::task_of(&self.work).map(|task| BuildRule::of_work(&self.work).front_end(&task)),
+            rust: self.work.as_rust().map(|job| RustJob { request: Default::default(), ..job.clone() }),
             terms: self.record.terms.clone(),
         };
         let tables = Tables::of(&self.jobs, query_of(&self.work), planned);
@@ -176,6 +177,7 @@ impl CoordinatorState {
         let compute = &self.jobs.ports.compute;
         let learn = || match &*self.work {
             JobWork::Source { source, .. } => compute.learn_source(source, failure),
+            JobWork::Rust(_) => false,
             work => compute.learn(&query_of(work), failure),
         };
         // Programs may have effects of their own, which a conflict does not undo.
@@ -193,7 +195,7 @@ impl CoordinatorState {
     pub(super) fn drop_plan(&mut self) {
         let running = std::mem::take(&mut self.running);
         self.cancel_attempts(running.into_values());
-        self.jobs.ports.compute.forget(self.record.job);
+        self.jobs.ports.forget_outputs(self.record.job);
         self.jobs.replace_claim(self.record.job, None);
         self.job = None;
         self.planning = None;
@@ -312,7 +314,7 @@ impl CoordinatorState {
         if !(self.runs_programs() || self.is_nested_rust_job()) || self.record.options.races_programs {
             job.allow_races();
         }
-        if matches!(*self.work, JobWork::Source { .. }) {
+        if matches!(*self.work, JobWork::Source { .. } | JobWork::Rust(_)) {
             self.title.clone_from(&plan.title);
         }
         self.stages =
@@ -366,7 +368,7 @@ impl CoordinatorState {
 
     /// The peer that stored the files of programs may be gone, and its hold with it.
     pub(super) fn hold_program_files(&mut self) {
-        if let JobWork::Program { job, .. } = &*self.work {
+        if let JobWork::Program(job) = &*self.work {
             let chunks = job.files.iter().flat_map(|file| &file.content.chunks).map(|chunk| chunk.id);
             self.holds.push(self.jobs.gc.holds.hold(chunks.collect()));
         }
@@ -377,7 +379,7 @@ impl Jobs {
     /// The version of the peers that can go on with a plan. Other releases leave the job to them.
     fn version_for_plan(&self, work: &JobWork) -> String {
         let own = &self.info().version;
-        if BuildRule::is_shipped_work(work) { release_of(own).to_owned() } else { own.clone() }
+        if work.shipment().is_some() { release_of(own).to_owned() } else { own.clone() }
     }
 
     async fn plan(&self, work: &JobWork, query: Query, tables: Arc<Tables>) -> Result<JobPlan> {
@@ -387,7 +389,8 @@ impl Jobs {
             JobWork::Source { source, .. } => {
                 compute.plan_source(source.clone(), query.task_memory_bytes, tables).await
             }
-            JobWork::Program { job, options } => compute.plan_program(job.clone(), options.clone(), tables).await,
+            JobWork::Program(job) => compute.plan_program(job.clone(), tables).await,
+            JobWork::Rust(job) => self.ports.require_rust()?.plan(job.clone(), tables).await,
         }
     }
 
@@ -404,7 +407,8 @@ impl Jobs {
 fn query_of(work: &JobWork) -> Query {
     match work {
         JobWork::Query(query) | JobWork::Source { query, .. } => query.clone(),
-        JobWork::Program { job, .. } => {
+        JobWork::Rust(job) => Query::new(&job.title),
+        JobWork::Program(job) => {
             // What is learned of its tables is learned of this query.
             let sql = if let ProgramInput::Query(sql) = &job.input { sql.clone() } else { String::new() };
             Query { task_memory_bytes: job.task_memory_bytes, ..Query::new(sql) }

@@ -100,7 +100,7 @@ impl CoordinatorState {
     /// kill this peer at once, and only a job with a record remembers that. Python functions are
     /// too often short to pay for one.
     pub(super) fn record_if_risky(&mut self) -> bool {
-        let JobWork::Program { job, .. } = &*self.work else { return false };
+        let JobWork::Program(job) = &*self.work else { return false };
         if self.recording.writer.is_none() || matches!(job.input, ProgramInput::Query(_) | ProgramInput::Batches(_)) {
             return false;
         }

@@ -60,7 +60,7 @@ fn is_refusal(error: &Error) -> bool {
 impl CoordinatorState {
     pub(super) fn attempt_begins(&mut self, output: OutputId) {
         // Programs without a stage behind them name their output as they go.
-        let has_commit = self.stages.len() > 1 || !matches!(*self.work, JobWork::Program { .. });
+        let has_commit = self.stages.len() > 1 || !matches!(*self.work, JobWork::Program(_));
         let is_last = output.task.stage.0 as usize + 1 == self.stages.len();
         if has_commit && is_last && output.task.partition == 0 {
             self.settlement.attempts.insert(output);
@@ -77,7 +77,7 @@ impl CoordinatorState {
         // All attempts judge a table's log alike, so a conflict rules out each of them.
         let is_ruled_out = matches!(error, Error::Conflict { .. }) && !error.is_in_doubt();
         // An earlier coordinator may be alive, and beyond reach.
-        let is_inherited = self.record.epoch > 0 && !matches!(*self.work, JobWork::Program { .. });
+        let is_inherited = self.record.epoch > 0 && !matches!(*self.work, JobWork::Program(_));
         let is_open = self.settlement.has_attempts() || self.settlement.planner_wrote.load(SeqCst) || is_inherited;
         (error.is_unknown_outcome() || self.settlement.has_begun() || is_open && !is_ruled_out) && self.is_write()
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use shoal_cluster::common::lock;
-use shoal_messages::{Call, Capability, Reply, Shipment, release_of};
-use shoal_types::{Error, ErrorClass, Fitness, PeerId};
+use shoal_messages::{Call, Capability, Reply, release_of};
+use shoal_types::{Error, ErrorClass, Fitness, PeerId, Shipment};
 
 use crate::capabilities::executors::Executor;
 use crate::jobs::Jobs;

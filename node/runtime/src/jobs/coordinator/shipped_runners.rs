@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_job::Action;
-use shoal_messages::{BuildRule, Shipment};
 use shoal_objects::gc::holds::Hold;
-use shoal_types::{ErrorClass, Fitness, JobWait, JobWork, PeerId, Result, StageId};
+use shoal_types::{ErrorClass, Fitness, JobWait, JobWork, PeerId, Result, Shipment, StageId};
 
 use super::CoordinatorState;
 use super::permissions::RUNNER_WAIT;
@@ -32,7 +31,7 @@ pub(super) struct ShippedRunners {
 impl ShippedRunners {
     /// `None` unless the job ships its code.
     pub(super) fn of(jobs: &Jobs, work: &JobWork, is_taken_over: bool) -> Option<Self> {
-        let shipment = BuildRule::of_work(work).shipment()?.clone();
+        let shipment = work.shipment()?.clone();
         let _hold = jobs.hold_shipment(&shipment);
         Some(Self { shipment, survey: FitnessSurvey::default(), had_runner: is_taken_over, lacking_since: None, _hold })
     }

@@ -9,7 +9,7 @@ use futures::future::{join_all, select};
 use futures::{StreamExt, stream};
 use shoal_cluster::common::background;
 use shoal_cluster::common::lock;
-use shoal_messages::{BuildRule, Capability};
+use shoal_messages::Capability;
 use shoal_placement::roles;
 use shoal_types::{JobId, JobStanding, JobWork, PeerId, Request, Result, StandbyNote};
 use tokio::sync::Notify;
@@ -110,7 +110,7 @@ impl Jobs {
 
     /// Like `standbys_of`. A job with shipped code passes from its program to the peers that have the engine.
     pub(super) fn standbys_for(&self, job: JobId, work: &JobWork) -> Vec<(PeerId, u64)> {
-        match BuildRule::is_shipped_work(work) {
+        match work.shipment().is_some() {
             true => self.rank_standbys(job, self.capabilities.peers_with(&Capability::engine())),
             false => self.standbys_of(job),
         }

@@ -47,7 +47,7 @@ impl CoordinatorState {
             options: self.record.options,
             takeovers: self.record.epoch,
             runs_programs: self.runs_programs(),
-            is_query: !matches!(*self.work, JobWork::Program { .. }),
+            is_query: !matches!(*self.work, JobWork::Program(_)),
             has_answer: false,
             kept_until_ms: None,
             waits: self.waits(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 use ractor::call;
 use shoal_cluster::common::member_table::MemberEntry;
-use shoal_messages::{BuildRule, Capability};
+use shoal_messages::Capability;
 use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{
     Error, ErrorCode, Etag, FlowHeader, JobId, JobStanding, JobWork, PeerId, Request, Response, Result, Salvage, wire,
@@ -130,7 +130,7 @@ impl Jobs {
             return Ok(false);
         }
         // Only a peer of its kind could tell whether it has written anything.
-        let is_task = record.work().is_some_and(|work| Capability::task_of(work).is_some());
+        let is_task = record.work().is_some_and(|work| work.as_rust().is_some());
         let verdict = match record.is_durable && !is_task {
             true => Error::unknown_outcome(Error::Cancelled, ""),
             false => Error::Cancelled,
@@ -148,7 +148,7 @@ impl Jobs {
         let is_sql = |work: &Arc<JobWork>| match &**work {
             JobWork::Query(_) => true,
             JobWork::Source { source, .. } => source.is_sql(),
-            JobWork::Program { .. } => false,
+            JobWork::Program(_) | JobWork::Rust(_) => false,
         };
         record.release != self.release() && !record.work().is_none_or(is_sql)
     }
@@ -177,8 +177,8 @@ impl Jobs {
 
     /// Whether work runs a user's code in this process, and no standby could see which task ends it.
     fn runs_alone(&self, work: &JobWork) -> bool {
-        Capability::task_of(work).is_some()
-            && !BuildRule::is_shipped_work(work)
+        work.as_rust().is_some()
+            && work.shipment().is_none()
             && self.capabilities.peers_with(&Capability::to_coordinate(work)).keys().all(|peer| *peer == self.me)
     }
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use shoal_job::Action;
-use shoal_messages::{BuildRule, Capability};
-use shoal_types::{Error, JobWork, PeerId, Result};
+use shoal_messages::Capability;
+use shoal_types::{BuildRule, Error, JobWork, PeerId, Result};
 
 use super::CoordinatorState;
 use super::permissions::RUNNER_WAIT;
@@ -30,8 +30,9 @@ pub(super) struct TaskRunners {
 impl TaskRunners {
     /// `None` for a job of the engine.
     pub(super) fn of(work: &JobWork, is_taken_over: bool) -> Option<Self> {
-        let builds = BuildRule::of_work(work);
-        Capability::task_of(work).map(|task| Self { task, builds, had_runner: is_taken_over, waits_until: None })
+        let job = work.as_rust()?;
+        let (task, builds) = (Capability::task_of(job), job.builds.clone());
+        Some(Self { task, builds, had_runner: is_taken_over, waits_until: None })
     }
 }
 

@@ -7,9 +7,7 @@ use std::time::Duration;
 use futures::channel::oneshot;
 use shoal_job::{Action, Event, PinnedInputs};
 use shoal_messages::{OrdersHeader, TaskOrder};
-use shoal_types::{
-    Error, Health, JobEvent, JobTerms, JobWork, OutputId, PeerId, Result, StandbyNote, TaskSpec, TaskTerms,
-};
+use shoal_types::{Error, Health, JobEvent, JobTerms, OutputId, PeerId, Result, StandbyNote, TaskSpec, TaskTerms};
 
 use super::order_flow::OrderFlow;
 use super::run::{AttemptOutcome, OwnTask, RunningAttempt};
@@ -171,17 +169,14 @@ impl CoordinatorState {
     pub(super) fn terms(&self) -> TaskTerms {
         let plan = if let JobProgress::Running { number, .. } = self.record.progress { number } else { 0 };
         let (epoch, priority) = (self.record.epoch, self.record.options.priority);
-        TaskTerms { epoch, plan, priority, runs_programs: self.runs_programs() }
+        TaskTerms { epoch, plan, priority, runs_programs: self.runs_programs(), is_rust: self.work.as_rust().is_some() }
     }
 
     pub(super) fn run(&mut self, output: OutputId, peer: PeerId, inputs: PinnedInputs) -> Result<()> {
         let Some(&(fragment, _, buckets)) = self.stages.get(output.task.stage.0 as usize) else {
             return Ok(());
         };
-        let memory_bytes = match &*self.work {
-            JobWork::Query(query) | JobWork::Source { query, .. } => query.task_memory_bytes,
-            JobWork::Program { job, .. } => job.task_memory_bytes,
-        };
+        let memory_bytes = self.work.task_memory_bytes();
         let spec = TaskSpec { output, coordinator: self.jobs.me, fragment, buckets, inputs, memory_bytes };
         self.first_run_begins(&spec);
         self.start_at(spec, peer)

@@ -41,12 +41,14 @@ impl Jobs {
 
     /// One bucket of an output that is kept here. The reader of an answer names its encoding, wherever it is.
     pub(crate) fn output_frames(&self, output: OutputId, bucket: u32, is_nearby: bool) -> Result<FrameStream> {
-        let compute = &self.ports.compute;
-        match AnswerEncoding::of_bucket(bucket) {
-            Some(AnswerEncoding::Compressed) => compute.output(output, 0),
-            Some(AnswerEncoding::Uncompressed) => compute.output_nearby(output, 0),
-            None if is_nearby => compute.output_nearby(output, bucket),
-            None => compute.output(output, bucket),
+        let (bucket, is_uncompressed) = match AnswerEncoding::of_bucket(bucket) {
+            Some(encoding) => (0, encoding == AnswerEncoding::Uncompressed),
+            None => (bucket, is_nearby),
+        };
+        match self.ports.rust.as_ref().map(|rust| rust.output(output, bucket)) {
+            Some(Ok(frames)) => Ok(frames),
+            _ if is_uncompressed => self.ports.compute.output_nearby(output, bucket),
+            _ => self.ports.compute.output(output, bucket),
         }
     }
 }

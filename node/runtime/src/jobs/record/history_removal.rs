@@ -62,7 +62,7 @@ impl Jobs {
             let record = self.decode_record(&entry.manifest).await?;
             outcome.left.insert(record.job);
             // The next coordinator of a script reads the answers of its statements, which are detached jobs.
-            if record.work().is_some_and(|work| matches!(**work, JobWork::Source { .. })) {
+            if record.work().is_some_and(|work| matches!(**work, JobWork::Source { .. } | JobWork::Rust(_))) {
                 script_since_ms = script_since_ms.min(record.submitted_ms);
             }
         }

@@ -104,7 +104,7 @@ impl Jobs {
         let source = match work {
             JobWork::Query(query) => QuerySource::sql(&query.sql),
             JobWork::Source { source, .. } => source.clone(),
-            JobWork::Program { .. } => return Ok(CommitSearch::Untraceable),
+            JobWork::Program(_) | JobWork::Rust(_) => return Ok(CommitSearch::Untraceable),
         };
         self.ports.compute.find_commit(source, since_ms, tables).await
     }

@@ -13,7 +13,7 @@ use shoal_types::{Error, JobId, JobOptions, ObjectEntry, ObjectName, ProgramRepo
 use crate::jobs::Jobs;
 use crate::jobs::record::stored_answer::StoredAnswer;
 use crate::jobs::record::title::without_url_secrets;
-use crate::jobs::record::{JobEnding, JobProgress, JobRecord, key_of, listed_expiry, name_of, title_of};
+use crate::jobs::record::{JobEnding, JobProgress, JobRecord, key_of, listed_expiry, name_of};
 
 /// The folder of the tombstones.
 pub(super) const TOMBSTONES: &str = SystemRecord::JobTombstone.prefix();
@@ -84,7 +84,7 @@ impl Jobs {
                 return Err(used_for_other_work(&earlier));
             }
             let until_ms = now_ms.saturating_add(request.options.kept_for_ms().max(JobOptions::ATTACHED_KEEP_MS));
-            let restored = earlier.into_tombstone(without_url_secrets(&title_of(work)), until_ms);
+            let restored = earlier.into_tombstone(without_url_secrets(&work.title()), until_ms);
             let condition = etag.map_or(PutCondition::IfAbsent, PutCondition::IfMatch);
             if self.put_record(&name_of(request.job)?, &restored, condition).await? {
                 return Ok(());

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use shoal_actor::JobEnd;
-use shoal_messages::{Call, Capability, Reply};
+use shoal_messages::{Call, Reply};
 use shoal_types::{Caller, Error, ErrorClass, JobId, JobOptions, JobWork, Query, QuerySource, RequestId, Result};
 
 use crate::jobs::Jobs;
@@ -87,9 +87,7 @@ impl Jobs {
             JobOptions { request_id: Some(request), is_resent: true, is_detached: true, ..JobOptions::default() };
         let caller = caller.clone();
         match work {
-            JobWork::Source { source, query }
-                if !self.capabilities.has_engine() && Capability::task_of(work).is_none() =>
-            {
+            JobWork::Source { source, query } if !self.capabilities.has_engine() => {
                 let (front_end, title) = (source.front_end.clone(), query.sql.chars().take(200).collect());
                 let source = String::from_utf8_lossy(&source.bytes).into_owned();
                 let without_engine = Error::invalid(

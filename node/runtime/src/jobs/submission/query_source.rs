@@ -54,9 +54,7 @@ impl Jobs {
                 );
                 self.call_engine(Call::QuerySource { owner: owner.id, sql, options }, without_engine).await
             }
-            JobWork::Source { source, .. }
-                if owner.task_front_end.is_some() && matches!(owner.caller, Caller::Owner) =>
-            {
+            JobWork::Source { source, .. } if owner.rust.is_some() && matches!(owner.caller, Caller::Owner) => {
                 let sql = String::from_utf8_lossy(&source.bytes).into_owned();
                 self.clone().start_query_source(owner.id, sql, options).await
             }

@@ -8,9 +8,9 @@ use futures::lock::Mutex;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_messages::{BuildRule, Capability, Shipment, release_of};
+use shoal_messages::{Capability, release_of};
 use shoal_objects::gc::holds::Hold;
-use shoal_types::{Caller, ErrorClass, JobOptions, JobWork, Result};
+use shoal_types::{BuildRule, Caller, ErrorClass, JobOptions, JobWork, Result, Shipment};
 
 use crate::jobs::Jobs;
 use crate::jobs::record::JobRecord;
@@ -70,17 +70,14 @@ impl Jobs {
 
     /// Adds this program's code to a job of one of its tasks, unless the job names its builds.
     pub(super) async fn add_own_shipment(&self, work: &mut JobWork) -> Result<()> {
-        let ships = self.own_shipment.get().is_some();
-        let Some(task) = Capability::task_of(work).filter(|task| ships && self.capabilities.own.contains(task)) else {
-            return Ok(());
-        };
-        if [BuildRule::Any, BuildRule::ONE].contains(&BuildRule::of_work(work))
-            && let JobWork::Source { source, .. } = work
+        if let JobWork::Rust(job) = work
+            && self.own_shipment.get().is_some()
+            && self.capabilities.own.contains(&Capability::task_of(job))
+            && [BuildRule::Any, BuildRule::ONE].contains(&job.builds)
         {
             let has_hosts = self.has_seen_stock_member() || self.has_guest_with_workers().await;
             let shipment = if has_hosts { self.store_own_shipment().await? } else { None };
-            let rule = shipment.map_or(BuildRule::ONE, BuildRule::Shipped);
-            source.front_end = rule.front_end(&task);
+            job.builds = shipment.map_or(BuildRule::ONE, BuildRule::Shipped);
         }
         Ok(())
     }
@@ -92,14 +89,11 @@ impl Jobs {
         work: &JobWork,
         options: JobOptions,
     ) -> Result<()> {
-        if !BuildRule::is_shipped_work(work) {
-            return Ok(());
-        }
+        let Some(shipment) = work.shipment() else { return Ok(()) };
         // A worker's calls into the mesh have the rights of its peer.
         caller.check_admin("run shipped Rust code")?;
-        let BuildRule::Shipped(shipment) = BuildRule::of_work(work) else { return Ok(()) };
-        self.recheck_refusals(&shipment).await;
-        let survey = self.await_fitness(&shipment).await;
+        self.recheck_refusals(shipment).await;
+        let survey = self.await_fitness(shipment).await;
         if !survey.is_refused() {
             return Ok(());
         }
@@ -109,12 +103,12 @@ impl Jobs {
         {
             return Ok(());
         }
-        Err(self.no_fit_peer(&shipment, &survey))
+        Err(self.no_fit_peer(shipment, &survey))
     }
 
     /// Keeps the code of a recorded job until its end, even across a restart of the whole mesh.
     pub(super) async fn pin_shipment(&self, record: &JobRecord) -> Result<()> {
-        let Some(BuildRule::Shipped(shipment)) = record.work().map(|work| BuildRule::of_work(work)) else {
+        let Some(shipment) = record.work().and_then(|work| work.shipment()) else {
             return Ok(());
         };
         let chunks: Vec<_> = shipment.chunks().cloned().collect();

@@ -27,7 +27,7 @@ impl Jobs {
             is_repeated: false,
             caller,
             is_step: true,
-            task_front_end: None,
+            rust: None,
             runs_programs: false,
             reach,
             terms: Arc::default(),

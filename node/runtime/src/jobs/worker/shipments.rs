@@ -7,10 +7,9 @@ use std::time::Duration;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, Either, FutureExt, Shared, select};
 use shoal_cluster::common::{background, lock};
-use shoal_messages::Shipment;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::TaskIo;
-use shoal_types::{Error, Fitness, Result};
+use shoal_types::{Error, Fitness, Result, Shipment};
 
 use crate::jobs::Jobs;
 use crate::jobs::worker::io::WorkerIo;

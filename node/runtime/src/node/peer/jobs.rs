@@ -61,8 +61,8 @@ impl Peer {
             self.check_exec()?;
         }
         self.terms.check(&work)?;
-        if let JobWork::Program { job, options } = &work {
-            options.check(job)?;
+        if let JobWork::Program(job) = &work {
+            job.check()?;
             if let Some(output) = &job.output {
                 self.check_write("store the output of programs", &output.folder)?;
             }

@@ -5,11 +5,10 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use futures::FutureExt;
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_messages::Shipment;
 use shoal_objects::chunks::temporary;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::BoxFuture;
-use shoal_types::{ChunkId, ChunkRef, Error, JobId, Result};
+use shoal_types::{ChunkId, ChunkRef, Error, JobId, Result, Shipment};
 
 use super::Peer;
 use crate::jobs::submission::shipping::PackedShipment;

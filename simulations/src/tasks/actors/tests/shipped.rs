@@ -2,11 +2,10 @@
 
 use std::panic::AssertUnwindSafe;
 
-use shoal_messages::{Executable, ExecutablePlatform, Shipment, WorkerLimits};
 use shoal_ports::{Spawner, TaskHandle, TaskIo};
 use shoal_runtime::{HeldChunks, ShippedActorRunner, TemporaryStore, TurnInput, TurnOutput};
 use shoal_tasks::{StoredState, TaskCompute, TaskComputeConfig, TaskThreads};
-use shoal_types::{ChunkId, PeerId};
+use shoal_types::{ChunkId, Executable, ExecutablePlatform, PeerId, Shipment, WorkerLimits};
 
 use super::*;
 use crate::host::{Death, HostId};

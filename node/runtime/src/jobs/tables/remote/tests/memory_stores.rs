@@ -115,10 +115,6 @@ impl Compute for MemoryStores {
         Some(Arc::new(self.clone()))
     }
 
-    fn version(&self) -> String {
-        String::new()
-    }
-
     fn plan(&self, _: Query, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         unreachable!("no query is planned")
     }

@@ -3,7 +3,8 @@
 //! The records of jobs and actors store these types.
 
 use serde::{Deserialize, Serialize};
-use shoal_types::{ChunkId, ChunkRef, Error, Result};
+
+use crate::{ChunkId, ChunkRef, Error, Result};
 
 /// One build of a program, with an executable for each platform.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
