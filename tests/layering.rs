@@ -75,7 +75,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-table-guard", &["shoal-types", "shoal-ports"]),
     ("shoal-glob", &["shoal-types"]),
     ("shoal-budget", &["shoal-types"]),
-    ("shoal-mocks", &["shoal-types", "shoal-ports"]),
+    ("shoal-mocks", &["shoal-types", "shoal-messages", "shoal-ports"]),
     (
         "shoal-cluster",
         &[
@@ -93,6 +93,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-objects",
         &[
             "shoal-types",
+            "shoal-messages",
             "shoal-stored",
             "shoal-ports",
             "shoal-budget",

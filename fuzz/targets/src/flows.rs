@@ -1,40 +1,14 @@
 //! The headers of all kinds of flows, and the messages that follow them.
 
 use shoal_actor::{Batch, Creation, Delivery, Replies};
-use shoal_messages::{AdminRequest, Call, FlowKind, OrdersHeader, OutputPartsHeader, TaskOrder, ValueRequest};
-use shoal_types::{
-    Error, FlowHeader, FragmentId, JobId, JobTerms, OutputId, PeerId, RequestId, StageId, TaskId, TaskSpec, TaskTerms,
-    wire,
-};
+use shoal_messages::{FlowHeader, TaskOrder, ValueRequest};
+use shoal_types::{FragmentId, JobId, OutputId, PeerId, RequestId, StageId, TaskId, TaskSpec, wire};
 
-use crate::frames::{decoded, flow_headers};
-use crate::{actor_head, memory};
+use crate::actor_head;
+use crate::frames::{decoded, named};
 
 pub(crate) fn header(bytes: &[u8]) {
-    let released = decoded::<FlowHeader>(bytes);
-    match memory::in_bounds(bytes.len(), || FlowKind::decode(bytes)) {
-        Ok(kind) => {
-            assert_eq!(matches!(kind, FlowKind::Header(_)), released.is_some(), "no marker hides a released header");
-            let encoded = kind.encode().expect("what was decoded encodes");
-            let again = FlowKind::decode(&encoded).expect("what was encoded decodes");
-            assert_eq!(again.class(), kind.class());
-            assert_eq!(again.encode(), Ok(encoded));
-        }
-        Err(error) => assert!(released.is_none() && matches!(error, Error::BadFrame { .. }), "{error}"),
-    }
-}
-
-pub(crate) fn headers() -> Vec<Vec<u8>> {
-    let orders = OrdersHeader { terms: TaskTerms::default(), job_terms: JobTerms::default(), first: task() };
-    let kinds = [
-        FlowKind::Call(Call::Echo { padding: " ".into() }),
-        FlowKind::Call(Call::Admin { request: AdminRequest::Metrics }),
-        FlowKind::Orders(Box::new(orders)),
-        FlowKind::OutputParts(OutputPartsHeader { parts: vec![(task().output, 3)] }),
-        FlowKind::NamedActor,
-        FlowKind::Value,
-    ];
-    kinds.iter().map(|kind| kind.encode().expect("a header").into()).chain(flow_headers()).collect()
+    let _ = named::<FlowHeader>(bytes).map(|header| header.class());
 }
 
 /// Decodes orders of tasks, requests for values, and the parts of an actor's requests and answers.

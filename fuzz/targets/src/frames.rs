@@ -6,13 +6,13 @@ use std::fmt::Debug;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use shoal_messages::{Call, Capabilities, Reply};
+use shoal_messages::{Gossip, Request, Response};
 use shoal_placement::{PlacementKey, layout_owners};
 use shoal_relay::Envelope;
 use shoal_stored::Stored;
 use shoal_types::{
-    AppliedRequests, BucketSettings, ChunkId, Error, Gossip, JobState, LastScrub, Layout, Manifest, NameValue,
-    ObjectName, RegisterEntry, Request, RequestId, Response, ScrubProgress, SliceProof, TaskReport, wire,
+    AppliedRequests, BucketSettings, ChunkId, Error, JobState, LastScrub, Layout, Manifest, NameValue, ObjectName,
+    RegisterEntry, RequestId, ScrubProgress, SliceProof, TaskReport, wire,
 };
 
 use crate::memory;
@@ -23,12 +23,25 @@ pub(crate) use seeds::{
 /// Copies of each chunk, as peers have it by default.
 const REPLICAS: usize = 3;
 
-/// The value in a frame, having been told from every other.
+/// Decodes a compact frame, and checks that its value survives being encoded again.
 pub(crate) fn decoded<T: Serialize + DeserializeOwned + PartialEq + Debug>(frame: &[u8]) -> Option<T> {
-    match memory::in_bounds(frame.len(), || wire::decode::<T>(frame)) {
+    decoded_by(frame, wire::decode, wire::encode)
+}
+
+/// Like [`decoded`], for a frame with names.
+pub(crate) fn named<T: Serialize + DeserializeOwned + PartialEq + Debug>(frame: &[u8]) -> Option<T> {
+    decoded_by(frame, wire::named::decode, wire::named::encode)
+}
+
+fn decoded_by<T: PartialEq + Debug>(
+    frame: &[u8],
+    decode: fn(&[u8]) -> Result<T, Error>,
+    encode: fn(&T) -> Result<bytes::Bytes, Error>,
+) -> Option<T> {
+    match memory::in_bounds(frame.len(), || decode(frame)) {
         Ok(value) => {
-            let again = wire::encode(&value).expect("what was decoded encodes");
-            assert_eq!(wire::decode::<T>(&again).expect("what was encoded decodes"), value);
+            let again = encode(&value).expect("what was decoded encodes");
+            assert_eq!(decode(&again).expect("what was encoded decodes"), value);
             Some(value)
         }
         Err(error) => {
@@ -49,36 +62,20 @@ pub(crate) fn envelope(bytes: &[u8]) {
 }
 
 pub(crate) fn gossip(bytes: &[u8]) {
-    decoded::<Gossip>(bytes);
+    named::<Gossip>(bytes);
 }
 
 pub(crate) fn request(bytes: &[u8]) {
-    match decoded::<Request>(bytes) {
+    match named::<Request>(bytes) {
         Some(Request::LayoutLearn(layout)) => told(&layout),
         Some(Request::Register { key, .. }) => drop(key.to_string()),
         Some(_) | None => {}
     }
 }
 
-/// A call of the family that can grow, or its reply.
-pub(crate) fn call(bytes: &[u8]) {
-    if let Ok(call) = memory::in_bounds(bytes.len(), || Call::decode(bytes)) {
-        assert_eq!(call.encode().and_then(|again| Call::decode(&again)), Ok(call));
-    }
-    if let Ok(reply) = memory::in_bounds(bytes.len(), || Reply::decode(bytes)) {
-        assert_eq!(reply.encode().and_then(|again| Reply::decode(&again)), Ok(reply));
-    }
-}
-
-pub(crate) fn calls() -> Vec<Vec<u8>> {
-    let reply = Reply::Capabilities { capabilities: Capabilities::stock() };
-    let time = Reply::Time { machine_ms: 1, agreed_ms: Some(u64::MAX) };
-    [Call::Capabilities.encode(), reply.encode(), time.encode()].into_iter().flatten().map(Vec::from).collect()
-}
-
 /// The answer to a call.
 pub(crate) fn answer(bytes: &[u8]) {
-    match decoded::<Result<Response, Error>>(bytes) {
+    match named::<Result<Response, Error>>(bytes) {
         Some(Ok(Response::Layout(Some(layout)))) => told(&layout),
         Some(Ok(Response::Jobs(jobs))) => {
             for job in jobs {
@@ -94,18 +91,18 @@ pub(crate) fn answer(bytes: &[u8]) {
 
 /// The first frame that comes back on a flow.
 pub(crate) fn flow_answer(bytes: &[u8]) {
-    decoded::<Result<(), Error>>(bytes);
-    decoded::<Result<u32, Error>>(bytes);
-    if let Some(Ok(proof)) = decoded::<Result<SliceProof, Error>>(bytes) {
+    named::<Result<(), Error>>(bytes);
+    named::<Result<u32, Error>>(bytes);
+    if let Some(Ok(proof)) = named::<Result<SliceProof, Error>>(bytes) {
         // Whatever it says, a part of nothing is none of this chunk's.
         let part = vec![0; proof.end.saturating_sub(proof.start).min(1 << 20) as usize];
         assert!(!proof.is_of(ChunkId::of(b"another"), &part));
         let _ = proof.within((proof.start, proof.end));
     }
-    if let Some(Ok(scrub)) = decoded::<Result<ScrubProgress, Error>>(bytes) {
+    if let Some(Ok(scrub)) = named::<Result<ScrubProgress, Error>>(bytes) {
         let _ = scrub.bytes_per_second();
     }
-    if let Some(Err(error)) = decoded::<Result<TaskReport, Error>>(bytes) {
+    if let Some(Err(error)) = named::<Result<TaskReport, Error>>(bytes) {
         complains(&error);
     }
 }

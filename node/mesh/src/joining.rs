@@ -56,7 +56,7 @@ async fn wait_until<F: Future<Output = Result<bool>>>(
 async fn has_joined(peer: &Peer) -> Result<bool> {
     let members = peer.status().await?.members;
     let (Some(layout), live) = (peer.layout(), peer.live()) else { return Ok(false) };
-    let is_in = layout.involves(peer.id()) || members.iter().any(|member| member.is_self && member.info.is_guest());
+    let is_in = layout.involves(peer.id()) || members.iter().any(|member| member.is_self && member.info.is_guest);
     Ok(is_in && live.iter().any(|other| layout.involves(*other)))
 }
 

@@ -156,7 +156,7 @@ impl Mesh {
                 None if release_of(&member.info.version) == env!("CARGO_PKG_VERSION") => return None,
                 None => Vec::new(),
             };
-            let (is_guest, slots) = (member.info.is_guest(), member.info.slots);
+            let (is_guest, slots) = (member.info.is_guest, member.info.slots);
             Some(PeerSummary { id: member.id, name: member.info.name, is_guest, slots, tasks, build })
         });
         Ok(summaries.collect())

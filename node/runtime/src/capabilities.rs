@@ -15,8 +15,8 @@ use shoal_cluster::common::lock;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::subscriber::Subscriber;
 use shoal_cluster::common::watch::Watch;
-use shoal_messages::{Call, Capabilities, Capability, Reply, release_of};
-use shoal_types::{JobWork, PeerId, PeerInfo, Result};
+use shoal_messages::{Capabilities, Capability, Request, Response, release_of};
+use shoal_types::{JobWork, PeerId, PeerInfo};
 
 use self::program_peers::ProgramPeers;
 
@@ -111,9 +111,9 @@ impl KnownCapabilities {
         let (known, version) = (self.clone(), version.clone());
         self.spawn("capabilities", async move {
             while known.builds().of(&version).is_none() {
-                match known.ask_capabilities(peer).await {
+                match known.call(peer, Request::Capabilities).await {
                     // A peer that has restarted meanwhile answers for another version.
-                    Ok(Reply::Capabilities { capabilities }) => {
+                    Ok(Response::Capabilities(capabilities)) => {
                         known.remember_build(capabilities);
                         break;
                     }
@@ -127,10 +127,6 @@ impl KnownCapabilities {
             }
             lock(&known.asked).remove(&(peer, version));
         });
-    }
-
-    async fn ask_capabilities(&self, peer: PeerId) -> Result<Reply> {
-        Reply::decode(&self.ports.transport.call(peer, Call::Capabilities.encode()?, self.config.timing.call).await?)
     }
 
     fn remember_build(&self, capabilities: Capabilities) {

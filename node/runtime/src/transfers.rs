@@ -23,12 +23,12 @@ use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt};
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::rpc::send_error;
+use shoal_messages::FlowHeader;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
 use shoal_ports::{Flow, FlowWriter, RemoteStores};
 use shoal_types::{
-    Error, ErrorClass, FlowHeader, Location, PeerId, RemoteFile, Result, Transfer, TransferOutcome, TransferUpdate,
-    wire,
+    Error, ErrorClass, Location, PeerId, RemoteFile, Result, Transfer, TransferOutcome, TransferUpdate, wire,
 };
 use tokio::sync::Semaphore;
 
@@ -92,7 +92,7 @@ impl Transfers {
         let (this, read) = (self.clone(), Arc::<AtomicU64>::default());
         let mut updates = self.with_progress(read.clone(), async move { this.copy(&transfer, &read).await }.boxed());
         while let Some(update) = updates.next().await {
-            writer.send(wire::encode(&update)?).await?;
+            writer.send(wire::named::encode(&update)?).await?;
         }
         writer.finish().await
     }
@@ -126,11 +126,11 @@ impl Transfers {
     }
 
     async fn copy_at(&self, peer: PeerId, transfer: &Transfer, read: &AtomicU64) -> Result<TransferOutcome> {
-        let open = self.ports.transport.open(peer, wire::encode(&FlowHeader::Transfer(transfer.clone()))?);
+        let open = self.ports.transport.open(peer, FlowHeader::Transfer(transfer.clone()).encode()?);
         let Flow { writer, mut reader } = self.timeout("handing out a transfer", self.config.timing.call, open).await?;
         writer.finish().await?;
         while let Some(frame) = self.timeout("a report of a transfer", SILENCE_MAX, reader.next()).await? {
-            match wire::decode::<Result<TransferUpdate>>(&frame)?? {
+            match wire::named::decode::<Result<TransferUpdate>>(&frame)?? {
                 TransferUpdate::Progress(bytes) => read.store(bytes, Relaxed),
                 TransferUpdate::Done(done) => return Ok(done),
             }

@@ -7,7 +7,6 @@ use shoal_types::{Member, MeshId, ObjectName, PeerCondition, PeerId, ProcessUsag
 
 /// An operator's request. The sender has already checked the operator's rights.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "kind", rename_all = "snake_case")]
 pub enum AdminRequest {
     /// Proposes a layout without a dead member.
     RemoveLost { mesh: MeshId, member: PeerId },
@@ -24,7 +23,6 @@ pub enum AdminRequest {
 
 /// One frame of the answer to an [`AdminRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "kind", rename_all = "snake_case")]
 pub enum AdminReply {
     /// The receiver has accepted a removal.
     Accepted,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use shoal_types::RequestId;
 
-/// The first message on a flow of [`FlowKind::Value`](crate::FlowKind::Value).
+/// The first message on a flow of [`FlowHeader::Value`](crate::FlowHeader::Value).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ValueRequest {
     Read { owner: RequestId, value: RequestId },

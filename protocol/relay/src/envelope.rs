@@ -9,7 +9,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_types::wire::FRAME_BYTES_MAX;
-use shoal_types::{Error, PeerId, PeerInfo, Result};
+use shoal_types::{Error, PeerId, PeerInfo, Result, wire};
 
 /// The first byte. Other frames begin with their version.
 const MARKER: u8 = b'R';
@@ -22,13 +22,17 @@ pub enum Envelope {
     /// From a relay: the frame comes from that peer.
     Deliver { from: PeerId },
     /// A call between the two ends that opens a route. The answer is the receiver's [`PeerInfo`].
-    Hello { info: Box<PeerInfo>, search: u64 },
+    Hello {
+        #[serde(with = "wire::named")]
+        info: Box<PeerInfo>,
+        search: u64,
+    },
     /// To a relay: whether the sender reaches that peer through it from now on.
     Use { peer: PeerId, is_used: bool },
     /// From a relay: it has no link to that peer.
     Lost { peer: PeerId },
     /// From a relay, in place of the answer to a call.
-    Failed(Error),
+    Failed(#[serde(with = "wire::named")] Error),
 }
 
 impl Envelope {
@@ -60,13 +64,11 @@ impl Envelope {
 
 #[cfg(test)]
 mod tests {
-    use shoal_types::{Request, wire};
-
     use super::*;
 
     #[test]
     fn a_frame_comes_out_as_it_went_in_and_is_no_envelope_itself() {
-        let (frame, from) = (wire::encode(&Request::LayoutGet).unwrap(), PeerId::from_bytes([1; 32]));
+        let (frame, from) = (wire::named::encode(&"a request").unwrap(), PeerId::from_bytes([1; 32]));
         let envelope = Envelope::Deliver { from };
         assert!(!Envelope::is_around(&frame) && Envelope::open(&frame).is_none());
         assert!(envelope.wrap(&vec![0; FRAME_BYTES_MAX]).is_err());

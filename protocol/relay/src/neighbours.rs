@@ -23,7 +23,7 @@ pub(crate) struct Neighbours {
 
 impl Neighbours {
     pub(crate) fn insert(&mut self, peer: PeerId, info: &PeerInfo, health: Health) {
-        self.linked.insert(peer, Neighbour { health, is_guest: info.is_guest() });
+        self.linked.insert(peer, Neighbour { health, is_guest: info.is_guest });
     }
 
     /// Returns its health, if it was a neighbour.

@@ -33,7 +33,6 @@ mod register;
 mod remote;
 mod replication_factor;
 mod role;
-mod rpc;
 mod secret;
 mod settings;
 mod slice;
@@ -79,7 +78,6 @@ pub use register::{
 pub use remote::{Credential, CredentialSummary, RemoteFile, RemoteStats, is_remote_url, is_web_url, shown_url};
 pub use replication_factor::ReplicationFactor;
 pub use role::RoleChange;
-pub use rpc::{ExamineReply, FlowHeader, Gossip, ReferencesFrom, RegisterSlot, Request, Response};
 pub use secret::{SecretText, Secrets};
 pub use settings::MeshSettings;
 pub use slice::SliceProof;

@@ -35,8 +35,10 @@ pub struct PeerInfo {
     /// The mesh that it belonged to when it sent this, if any.
     pub mesh: Option<MeshId>,
     /// Copies of each chunk in that mesh. A peer without a mesh joins only one with this
-    /// number; `None` accepts any. A [guest](PeerInfo::is_guest) has 0.
+    /// number; `None` accepts any.
     pub replicas: Option<u32>,
+    /// Whether it is a guest: it computes, is in no layout, and reports no mesh.
+    pub is_guest: bool,
 }
 
 impl PeerInfo {
@@ -46,17 +48,10 @@ impl PeerInfo {
     /// No name, zone, version or address is longer, in bytes.
     pub const WORD_BYTES_MAX: usize = 260;
 
-    /// Whether it is a guest: it computes, and is in no layout.
-    ///
-    /// A guest reports no mesh, and asks for 0 replicas. No layout has that number, so no release adds it to one.
-    pub fn is_guest(&self) -> bool {
-        self.replicas == Some(0)
-    }
-
     /// The same peer as a guest. Its weight has no effect.
     #[must_use]
     pub fn into_guest(self) -> Self {
-        Self { mesh: None, replicas: Some(0), ..self }
+        Self { mesh: None, replicas: None, is_guest: true, ..self }
     }
 
     /// Whether its size is plausible. Checked when it comes from another peer.

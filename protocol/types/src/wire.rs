@@ -1,4 +1,5 @@
-//! Frames: the messages between peers of one protocol. Nothing is stored this way; `shoal-stored` does that.
+//! Compact frames, whose types cannot change: messages between peers of one release, and the bulk of others. See
+//! [`named`] for frames that can grow. Nothing is stored this way; `shoal-stored` does that.
 //!
 //! ```text
 //!   0        1                    n
@@ -10,13 +11,16 @@
 //! The transport refuses frames that are too long. Postcard allocates no more than the input
 //! can hold, and bytes left over are refused.
 
+pub mod named;
+pub mod packed;
+
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::Error;
 
-/// The only frame version that this build writes and reads.
+/// The first byte of a compact frame.
 pub const VERSION: u8 = 1;
 
 /// The longest frame of a call or of a flow, in bytes.

@@ -391,6 +391,7 @@ impl Host {
             revision: 0,
             mesh: None,
             replicas: self.replicas,
+            is_guest: false,
         };
         if self.is_guest { info.into_guest() } else { info }
     }

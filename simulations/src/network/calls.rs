@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use futures::channel::oneshot;
 #[cfg(test)]
-use shoal_types::FlowHeader;
+use shoal_messages::FlowHeader;
 use shoal_types::{Error, PeerId, Result};
 
 use super::Packet;
@@ -59,8 +59,9 @@ pub(crate) struct Asked {
 #[cfg(test)]
 impl Asked {
     fn note(&mut self, frame: &Bytes) {
-        use shoal_types::{RegisterKey, Request, wire};
-        match wire::decode::<Request>(frame) {
+        use shoal_messages::Request;
+        use shoal_types::RegisterKey;
+        match Request::decode(frame) {
             Ok(Request::Register { key: RegisterKey::Object(_), .. }) => return self.register_calls += 1,
             Ok(Request::ChunkHas { chunks }) => self.ids += chunks.len(),
             Ok(Request::EnsureReplication { chunks }) => self.ids += chunks.len(),
@@ -71,19 +72,22 @@ impl Asked {
     }
 
     fn note_answer(&mut self, frame: &Bytes) {
-        use shoal_types::{Response, wire};
-        if let Ok(Ok(Response::Entries { entries, .. })) = wire::decode::<Result<Response>>(frame) {
+        use shoal_messages::Response;
+        if let Ok(Response::Entries { entries, .. }) = Response::decode(frame) {
             self.entries += entries.len();
             self.entry_bytes += frame.len();
         }
     }
 
-    pub(super) fn note_flow(&mut self, header: &FlowHeader) {
+    pub(super) fn note_flow(&mut self, header: &FlowHeader, is_relayed: bool) {
         self.brought += usize::from(matches!(header, FlowHeader::ChunkRepair { .. }));
         self.put += usize::from(matches!(header, FlowHeader::ChunkPut { .. }));
         self.slots += usize::from(matches!(header, FlowHeader::RegisterSlot { .. }));
-        if let FlowHeader::OutputsGet { outputs, .. } = header {
-            self.fetched += outputs.len();
+        match header {
+            FlowHeader::OutputsGet { outputs, .. } => self.fetched += outputs.len(),
+            FlowHeader::OutputParts { parts } if !is_relayed => self.prefetched += parts.len(),
+            FlowHeader::Orders(_) if !is_relayed => self.orders += 1,
+            _ => {}
         }
     }
 }
@@ -159,7 +163,7 @@ impl World {
                 asked.note(&frame);
             }
             let call = state.network.calls.last;
-            let kind = state.network.traffic.count_call(&frame);
+            let kind = state.network.traffic.count_message(&frame);
             state.network.calls.waiting.insert(call, Call { from, to, peer, epoch, kind, answer });
             state.send(self.seed(), from, to, Kind::Call, 1, Packet::Request { from, epoch, call, frame });
             Waiting { world: self.clone(), call }

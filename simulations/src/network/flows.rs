@@ -7,10 +7,10 @@ use std::task::{Poll, Waker};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use shoal_messages::FlowKind;
+use shoal_messages::FlowHeader;
 use shoal_ports::{Flow, FlowReader, FlowWriter};
 use shoal_relay::Envelope;
-use shoal_types::{Error, FlowHeader, PeerId, Result};
+use shoal_types::{Error, PeerId, Result};
 
 use super::links::Epoch;
 use super::path::Kind;
@@ -199,32 +199,23 @@ impl World {
         };
         let epoch = self.link(from, to).await.map_err(|why| Error::Unreachable { peer, why })?;
         let relayed = Envelope::open(&header).map(|(_, header)| header);
-        let kind = FlowKind::decode(relayed.as_ref().unwrap_or(&header));
+        let kind = FlowHeader::decode(relayed.as_ref().unwrap_or(&header));
         #[cfg(test)]
         if let (Some(asked), Ok(kind)) = (&mut self.state().network.calls.asked, &kind) {
-            match kind {
-                FlowKind::Header(header) => asked.note_flow(header),
-                FlowKind::Orders(_) => asked.orders += usize::from(relayed.is_none()),
-                FlowKind::OutputParts(wanted) if relayed.is_none() => asked.prefetched += wanted.parts.len(),
-                FlowKind::OutputParts(_) | FlowKind::Call(_) | FlowKind::NamedActor | FlowKind::Value => {}
-            }
+            asked.note_flow(kind, relayed.is_some());
         }
-        let scaled = match kind {
-            Ok(FlowKind::Header(header)) => matches!(
-                *header,
-                FlowHeader::ChunkPut { .. }
-                    | FlowHeader::ChunkRepair { .. }
-                    | FlowHeader::ChunkGet { .. }
-                    | FlowHeader::ChunkSlice { .. }
-                    | FlowHeader::OutputGet { .. }
-                    | FlowHeader::OutputsGet { .. }
-            ),
-            Ok(FlowKind::OutputParts(_)) => true,
-            Ok(FlowKind::Call(_) | FlowKind::Orders(_) | FlowKind::NamedActor | FlowKind::Value) | Err(_) => false,
-        };
+        let scaled = matches!(
+            kind,
+            Ok(FlowHeader::ChunkPut { .. }
+                | FlowHeader::ChunkRepair { .. }
+                | FlowHeader::ChunkGet { .. }
+                | FlowHeader::ChunkSlice { .. }
+                | FlowHeader::OutputsGet { .. }
+                | FlowHeader::OutputParts { .. })
+        );
         let flow = {
             let mut state = self.state();
-            let counted = state.network.traffic.count_flow(relayed.as_ref().unwrap_or(&header));
+            let counted = state.network.traffic.count_message(relayed.as_ref().unwrap_or(&header));
             let pipes = &mut state.network.pipes;
             let there = pipes.last + 1;
             pipes.last += 2;

@@ -3,20 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use shoal_messages::{Call, FlowKind};
-use shoal_types::{Request, wire};
+use shoal_types::wire;
 
 use crate::report::{MessageCost, RunCosts};
 
-/// Identifies a kind of message by the first bytes of its encoding, so that only the first of a kind is decoded.
+/// Identifies a kind of message by a hash of its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum MessageKind {
-    Gossip,
-    Request([u8; 2]),
-    /// A hash of the call's JSON tag.
-    Call(u64),
-    Flow([u8; 2]),
-}
+pub(super) struct MessageKind(u64);
 
 /// What has been counted since the last [`Traffic::take`].
 #[derive(Default)]
@@ -38,28 +31,13 @@ impl Traffic {
     }
 
     pub(super) fn count_gossip(&mut self, frame: &[u8]) {
-        self.count(MessageKind::Gossip, frame, || Some("Gossip".to_owned()));
+        self.count("Gossip", frame);
     }
 
-    pub(super) fn count_call(&mut self, frame: &[u8]) -> MessageKind {
-        if !Call::is_in(frame) {
-            let name = || wire::decode::<Request>(frame).ok().map(variant_name);
-            return self.count(MessageKind::Request(leading_bytes(frame)), frame, name);
-        }
-        let tag = frame.iter().take_while(|byte| **byte != b',');
-        let hash = tag.fold(0_u64, |hash, byte| hash.wrapping_mul(257).wrapping_add((*byte).into()));
-        self.count(MessageKind::Call(hash), frame, || Call::decode(frame).ok().map(variant_name))
-    }
-
-    pub(super) fn count_flow(&mut self, header: &[u8]) -> MessageKind {
-        if Call::is_in(header) {
-            return self.count_call(header);
-        }
-        let name = || match FlowKind::decode(header).ok()? {
-            FlowKind::Header(header) => Some(variant_name(header)),
-            other => Some(variant_name(other)),
-        };
-        self.count(MessageKind::Flow(leading_bytes(header)), header, name)
+    /// Counts a call, or a flow by its header.
+    pub(super) fn count_message(&mut self, frame: &[u8]) -> MessageKind {
+        // Only a relay's envelope has no name.
+        self.count(variant_name(frame).unwrap_or("Relayed"), frame)
     }
 
     /// Adds the bytes of an answer, or of a frame in a flow.
@@ -67,24 +45,20 @@ impl Traffic {
         self.kinds.entry(kind).and_modify(|cost| cost.bytes += bytes);
     }
 
-    fn count(&mut self, kind: MessageKind, frame: &[u8], name: impl FnOnce() -> Option<String>) -> MessageKind {
-        // Only a relay's envelope is none of the known messages.
-        let first = || MessageCost { message: name().unwrap_or_else(|| "Relayed".to_owned()), count: 0, bytes: 0 };
-        let cost = self.kinds.entry(kind).or_insert_with(first);
+    fn count(&mut self, name: &str, frame: &[u8]) -> MessageKind {
+        let kind = MessageKind(name.bytes().fold(0_u64, |hash, byte| hash.wrapping_mul(257).wrapping_add(byte.into())));
+        let cost = self.kinds.entry(kind).or_insert_with(|| MessageCost { message: name.into(), count: 0, bytes: 0 });
         cost.count += 1;
         cost.bytes += frame.len() as u64;
         kind
     }
 }
 
-/// A frame begins with a letter for its kind, or with a version and the number of its variant.
-fn leading_bytes(frame: &[u8]) -> [u8; 2] {
-    match frame {
-        [letter, ..] if letter.is_ascii_alphabetic() => [*letter, 0],
-        _ => frame.first_chunk().copied().unwrap_or_default(),
-    }
-}
-
-fn variant_name(message: impl Debug) -> String {
-    format!("{message:?}").chars().take_while(char::is_ascii_alphanumeric).collect()
+/// Reads the name of a message without decoding it: a short CBOR text, alone or as the key of a map with one entry.
+fn variant_name(frame: &[u8]) -> Option<&str> {
+    const MAP_OF_ONE: u8 = 0xa1;
+    const EMPTY_TEXT: u8 = 0x60;
+    let body = frame.strip_prefix(&[wire::named::VERSION])?;
+    let (head, rest) = body.strip_prefix(&[MAP_OF_ONE]).unwrap_or(body).split_first()?;
+    str::from_utf8(rest.get(..head.checked_sub(EMPTY_TEXT)?.into())?).ok()
 }

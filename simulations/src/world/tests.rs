@@ -16,6 +16,7 @@ mod guests;
 mod history;
 mod jobs;
 mod keys;
+mod later_release;
 mod leaving;
 mod limits;
 mod links;

@@ -2,14 +2,17 @@
 
 use bytes::Bytes;
 use serde::Serialize;
+use shoal_messages::{
+    AdminRequest, Capabilities, FlowHeader, Gossip, OrdersHeader, ReferencesFrom, RegisterSlot, Request, Response,
+    ScanDetail,
+};
 use shoal_relay::Envelope;
 use shoal_types::{
-    AppliedRequests, Attributes, Ballot, BucketSettings, ChunkId, ChunkRef, DiskState, Error, Etag, FlowHeader, Format,
-    FragmentId, Gossip, InputPin, JobEvent, JobId, JobState, JobSummary, LastScrub, Layout, Manifest, Member, MeshId,
-    NameValue, OutputId, PeerCondition, PeerId, PrepareReply, ProgramLog, RecoveryStats, ReferencesFrom, RegisterEntry,
-    RegisterKey, RegisterKind, RegisterOp, RegisterPlace, RegisterReply, RegisterSlot, RegisterSpan, ReplicationFactor,
-    Request, RequestId, Response, ScrubProgress, SliceProof, StageId, StageProgress, TaskId, TaskReport, TaskSpec,
-    wire,
+    AppliedRequests, Attributes, Ballot, BucketSettings, ChunkId, ChunkRef, DiskState, Error, Etag, Format, FragmentId,
+    InputPin, JobEvent, JobId, JobState, JobSummary, LastScrub, Layout, Manifest, Member, MeshId, NameValue, OutputId,
+    PeerCondition, PeerId, PrepareReply, ProgramLog, RecoveryStats, RegisterEntry, RegisterKey, RegisterKind,
+    RegisterOp, RegisterPlace, RegisterReply, RegisterSpan, ReplicationFactor, RequestId, ScrubProgress, SliceProof,
+    StageId, StageProgress, TaskId, TaskReport, TaskSpec, wire,
 };
 
 fn peer(n: u8) -> PeerId {
@@ -98,7 +101,7 @@ fn condition() -> PeerCondition {
 }
 
 fn frames<T: Serialize>(values: impl IntoIterator<Item = T>) -> Vec<Vec<u8>> {
-    values.into_iter().map(|value| wire::encode(&value).expect("a seed encodes").to_vec()).collect()
+    values.into_iter().map(|value| wire::named::encode(&value).expect("a seed encodes").to_vec()).collect()
 }
 
 pub(crate) fn envelopes() -> Vec<Vec<u8>> {
@@ -137,6 +140,7 @@ pub(crate) fn requests() -> Vec<Vec<u8>> {
         },
         Request::Register { layout: layout().id(), key, op: RegisterOp::Read },
         Request::RegisterScan {
+            detail: ScanDetail::Abridged,
             layout: layout().id(),
             span: RegisterSpan::under(RegisterKind::Version, "p"),
             after: Some(RegisterPlace { name: "p/a".into(), version: u64::MAX }),
@@ -164,6 +168,7 @@ pub(crate) fn requests() -> Vec<Vec<u8>> {
         },
         Request::ChunkSums { layout: layout().id(), branch: Some(7), total: u64::MAX },
         Request::RunsPrograms,
+        Request::Capabilities,
         Request::ProgramLogs { job: JobId::from_bytes([1; 10]) },
         Request::ProgramReport { job: JobId::from_bytes([1; 10]) },
     ])
@@ -173,6 +178,8 @@ pub(crate) fn answers() -> Vec<Vec<u8>> {
     let promised = PrepareReply::Promised { accepted: ballot(), value: None };
     frames([
         Ok(Response::Done),
+        Ok(Response::Capabilities(Capabilities::stock())),
+        Ok(Response::Time { machine_ms: 1, agreed_ms: Some(u64::MAX) }),
         Ok(Response::Layout(Some(layout()))),
         Ok(Response::RebalanceStatus(Some(vec![peer(1), peer(2)]))),
         Ok(Response::Register(RegisterReply::Prepare(promised))),
@@ -221,8 +228,15 @@ pub(crate) fn flow_headers() -> Vec<Vec<u8>> {
         FlowHeader::ChunkPut { chunk: ChunkId::of(b"x"), bytes: 1, copies: ReplicationFactor::from(7) },
         FlowHeader::ChunkGet { chunk: ChunkId::of(b"x"), range: Some((1, 2)) },
         FlowHeader::FragmentGet { job: JobId::from_bytes([1; 10]), fragment: FragmentId::of(b"f") },
-        FlowHeader::TaskRun(spec),
-        FlowHeader::OutputGet { output: output(), bucket: 1 },
+        FlowHeader::Orders(Box::new(OrdersHeader {
+            terms: Default::default(),
+            job_terms: Default::default(),
+            first: spec,
+        })),
+        FlowHeader::Echo { padding: " ".into() },
+        FlowHeader::Admin(AdminRequest::Metrics),
+        FlowHeader::NamedActor,
+        FlowHeader::OutputParts { parts: vec![(output(), 3)] },
         FlowHeader::Scrub { bytes_per_second: 1 << 20 },
         FlowHeader::ChunkRepair { chunk: ChunkId::of(b"x"), bytes: 1, copies: ReplicationFactor::DEFAULT },
         FlowHeader::ChunkSlice { chunk: ChunkId::of(b"x"), range: (1, 2) },

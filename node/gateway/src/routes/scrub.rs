@@ -47,7 +47,7 @@ pub(crate) async fn scrub(
         "all" => status
             .members
             .iter()
-            .filter(|it| it.in_layout || it.health == Health::Alive && !it.info.is_guest())
+            .filter(|it| it.in_layout || it.health == Health::Alive && !it.info.is_guest)
             .map(|it| it.id)
             .collect(),
         who => vec![members::find(who, &status.members)?],

@@ -161,7 +161,7 @@ fn member_view(member: &MemberStatus, machine: Option<u64>) -> MemberView {
         version: info.version.clone(),
         is_self: member.is_self,
         in_layout: member.in_layout,
-        guest: info.is_guest(),
+        guest: info.is_guest,
         stopped: member.health == Health::Leaving && !info.leaves,
         share: f64::from(member.share_ppm) / 1e6,
         slots: info.slots,
@@ -216,6 +216,7 @@ mod tests {
             slots: 4,
             mesh: None,
             replicas: None,
+            is_guest: false,
         };
         MemberStatus { id, info, health: Health::Alive, in_layout: true, share_ppm: 250_000, since_ms: 1_500, is_self }
     }

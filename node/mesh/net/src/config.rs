@@ -7,7 +7,7 @@ use crate::Secret;
 
 /// The version of what peers of this build say to each other on a link.
 /// Peers of different versions do not admit each other. Release 0.6.0 speaks 7, and names 8 in a refusal.
-pub const PROTOCOL: u16 = 9;
+pub const PROTOCOL: u16 = 10;
 
 /// What a transport is started with.
 pub struct NetConfig {

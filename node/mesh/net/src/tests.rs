@@ -64,6 +64,7 @@ fn config() -> NetConfig {
         revision: 0,
         mesh: None,
         replicas: None,
+        is_guest: false,
     };
     let mut config = NetConfig::new(identity, Secret::from_text(SECRET).unwrap(), info);
     config.listen = vec!["127.0.0.1:0".parse().unwrap()];

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
+use shoal_messages::{Request, Response};
 use shoal_net::{NetConfig, Secret};
 use shoal_ports::{Inbound, Transport};
 use shoal_runtime::{is_remembered_secret, ready_invited, remembered_layout};
-use shoal_types::{Error, MeshId, PeerId, Request, Response, Result, SecretText, wire};
+use shoal_types::{Error, MeshId, PeerId, Result, SecretText};
 use tokio::sync::mpsc::Receiver;
 use tokio::time::{Instant, timeout_at};
 
@@ -138,8 +139,8 @@ impl Invitation {
 
 /// Returns `None` if the peer is in no mesh yet.
 async fn mesh_of(transport: &dyn Transport, peer: PeerId) -> Result<Option<MeshId>> {
-    let answer = transport.call(peer, wire::encode(&Request::LayoutGet)?, CALL_TIME_MAX).await?;
-    match wire::decode::<Result<Response>>(&answer)?? {
+    let answer = transport.call(peer, Request::LayoutGet.encode()?, CALL_TIME_MAX).await?;
+    match Response::decode(&answer)? {
         Response::Layout(layout) => Ok(layout.map(|layout| layout.mesh)),
         _ => Ok(None),
     }

@@ -40,5 +40,6 @@ pub fn this_machine(peer: PeerId) -> PeerInfo {
         revision: 0,
         mesh: None,
         replicas: None,
+        is_guest: false,
     }
 }

@@ -12,13 +12,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
+use shoal_messages::Response;
 use shoal_ports::{
     BoxFuture, Clock, Cut, Cutter, Flow, FlowReader, FlowWriter, FrameStream, Inbound, Planning, Ports, RegisterPut,
     Rng, Spawner, StoreUsage, TaskHandle, TaskIo, Transport, TransportStats,
 };
 use shoal_types::{
     Ballot, ChunkId, DiskState, Error, Format, JobId, JobPlan, OutputId, PeerId, PeerInfo, Query, RegisterEntry,
-    RegisterKey, RegisterPlace, RegisterSpan, Response, Result, Secrets, TaskReport, TaskSpec, wire,
+    RegisterKey, RegisterPlace, RegisterSpan, Result, Secrets, TaskReport, TaskSpec, wire,
 };
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
@@ -41,6 +42,7 @@ pub fn info(n: u8) -> PeerInfo {
         revision: 0,
         mesh: None,
         replicas: None,
+        is_guest: false,
     }
 }
 
@@ -171,7 +173,7 @@ impl Transport for Network {
             }
             None => {
                 self.answered.fetch_add(1, Ordering::Relaxed);
-                wire::encode(&Ok::<Response, Error>(lock(&self.answer).clone()))
+                Response::encode(&Ok(lock(&self.answer).clone()))
             }
         };
         std::future::ready(answer).boxed()
@@ -184,10 +186,12 @@ impl Transport for Network {
             let told = opening.wait_for(|opening| !matches!(opening, Opening::Waits)).await;
             match told.as_deref() {
                 Ok(Opening::Fragment(fragment)) => {
-                    let length = wire::encode(&Ok::<u32, Error>(fragment.len() as u32))?;
+                    let length = wire::named::encode(&Ok::<u32, Error>(fragment.len() as u32))?;
                     Ok(Frames::flow([length, fragment.clone()]))
                 }
-                Ok(Opening::Refuses(error)) => Ok(Frames::flow([wire::encode(&Err::<u32, Error>(error.clone()))?])),
+                Ok(Opening::Refuses(error)) => {
+                    Ok(Frames::flow([wire::named::encode(&Err::<u32, Error>(error.clone()))?]))
+                }
                 Ok(Opening::Fails | Opening::Waits) | Err(_) => Err(nobody(to)),
             }
         }

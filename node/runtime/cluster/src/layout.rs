@@ -101,7 +101,7 @@ impl Layouts {
     /// The number of copies that this peer was started with, if a mesh with
     /// `theirs` is another than it was to join.
     pub fn other_replicas(&self, theirs: u32) -> Option<u32> {
-        self.config.info.replicas.filter(|wanted| *wanted != theirs && !self.is_guest())
+        self.config.info.replicas.filter(|wanted| *wanted != theirs)
     }
 
     /// Why the layout in force was not replaced when that was tried last.

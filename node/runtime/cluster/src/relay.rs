@@ -12,10 +12,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::channel::mpsc;
 use futures::future::FutureExt;
+use shoal_messages::Gossip;
 use shoal_ports::{Clock, Inbound, Ports, Spawner, Transport};
 pub use shoal_relay::RelayedPair;
 use shoal_relay::{Action, Envelope, RelayUsers, Routes};
-use shoal_types::{Gossip, Health, PeerId, PeerInfo, PeerMap, wire};
+use shoal_types::{Health, PeerId, PeerInfo, PeerMap, wire};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::common::config::PeerConfig;
@@ -124,7 +125,7 @@ impl Relays {
             }
             Action::Dial { peer } => {
                 // Any frame makes the transport dial. Every release ignores this one.
-                if let Ok(frame) = wire::encode(&Gossip::Swim(Bytes::new())) {
+                if let Ok(frame) = Gossip::Swim(Bytes::new()).encode() {
                     self.direct.gossip(peer, frame);
                 }
             }

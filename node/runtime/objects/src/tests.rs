@@ -23,9 +23,10 @@ use shoal_cluster::consensus::acceptor::{self, AcceptorActor};
 use shoal_cluster::layout::Layouts;
 use shoal_cluster::layout::manager::{self, LayoutManager, LayoutMsg};
 use shoal_cluster::membership::Membership;
+use shoal_messages::{Request, Response};
 use shoal_mocks::{Network, info, ports};
 use shoal_ports::Ports;
-use shoal_types::{Error, Format, Health, Layout, Member, MeshId, PeerId, Request, Response, Result};
+use shoal_types::{Error, Format, Health, Layout, Member, MeshId, PeerId, Result};
 use tokio::sync::mpsc;
 
 use crate::chunks::Chunks;
@@ -75,11 +76,8 @@ impl RequestHandler for Services {
                 Request::Register { layout, key, op } => {
                     self.consensus.accept(layout, key, op).await.map(Response::Register)
                 }
-                Request::RegisterScan { layout, span, after, limit } => {
-                    self.metadata.scan_here(self.me, layout, span, after, limit).await
-                }
-                Request::ListNames { layout, span, after, limit } => {
-                    self.metadata.list_names_here(self.me, layout, span, after, limit).await
+                Request::RegisterScan { layout, span, after, limit, detail } => {
+                    self.metadata.scan_here(detail, self.me, layout, span, after, limit).await
                 }
                 Request::RenewChunkLease { chunks, copies } => {
                     self.chunks.claim(chunks, copies).await.map(Response::Has)

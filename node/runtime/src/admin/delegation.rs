@@ -3,8 +3,8 @@
 //! See `docs/design/delegation.md`.
 
 use futures::future::{join_all, try_join_all};
-use shoal_messages::{AdminReply, AdminRequest, RecoverySummary};
-use shoal_types::{Error, Layout, PeerId, Request, Response, Result};
+use shoal_messages::{AdminReply, AdminRequest, RecoverySummary, Request, Response};
+use shoal_types::{Error, Layout, PeerId, Result};
 
 use crate::admin::disaster::{RecoveryCommand, RecoveryReport, RecoveryUpdate, Updates};
 use crate::admin::requests::AdminAnswer;

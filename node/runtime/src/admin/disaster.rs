@@ -14,10 +14,9 @@ use futures::future::{join_all, try_join_all};
 use futures::stream::{self, BoxStream, StreamExt};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::layout::recovery_plan::RecoveryPlan;
+use shoal_messages::{Request, Response};
 use shoal_objects::metadata::salvage::SalvagedRegisters;
-use shoal_types::{
-    ChunkId, Error, Layout, Member, ObjectName, PeerId, RegisterKind, RegisterSpan, Request, Response, Result, Survivor,
-};
+use shoal_types::{ChunkId, Error, Layout, Member, ObjectName, PeerId, RegisterKind, RegisterSpan, Result, Survivor};
 use tokio::sync::mpsc;
 
 use crate::services::Services;

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{StreamExt, stream};
-use shoal_messages::Call;
+use shoal_messages::{ExamineReply, FlowHeader, Request, Response};
 use shoal_ports::Flow;
-use shoal_types::{Error, ErrorCode, ExamineReply, PeerId, PeerInfo, Request, Response, Result};
+use shoal_types::{Error, ErrorCode, PeerId, PeerInfo, Result};
 
 use crate::services::Services;
 
@@ -66,7 +66,7 @@ impl Services {
     /// Sends several full packets each way, on the link for data: one that is lost holds up all behind it.
     async fn try_long_packets(&self, peer: PeerId) -> Result<()> {
         let echo = async {
-            let header = Call::Echo { padding: " ".repeat(ECHO_KIB << 10) }.encode()?;
+            let header = FlowHeader::Echo { padding: vec![0; ECHO_KIB << 10].into() }.encode()?;
             let Flow { writer, mut reader } = self.ports.transport.open(peer, header).await?;
             writer.finish().await?;
             while reader.next().await?.is_some() {}

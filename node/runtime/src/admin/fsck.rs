@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_types::{
-    BucketName, ChunkId, Error, ObjectEntry, ObjectName, PeerId, ReplicationFactor, Request, Response, Result,
-};
+use shoal_messages::{Request, Response};
+use shoal_types::{BucketName, ChunkId, Error, ObjectEntry, ObjectName, PeerId, ReplicationFactor, Result};
 
 use crate::services::Services;
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use shoal_types::{ClusterRecoveryStats, PeerId, RecoveryStats, Request, Response, Result, wire};
+use shoal_messages::{Request, Response};
+use shoal_types::{ClusterRecoveryStats, PeerId, RecoveryStats, Result};
 
 use crate::services::Services;
 
@@ -21,7 +22,7 @@ impl Services {
         if here.is_some() || is_unsettled {
             let live: Vec<PeerId> = self.members.look(|table| table.live().map(|(peer, _)| peer).collect());
             mesh.silent = u32::try_from(live.len()).unwrap_or(u32::MAX);
-            let frame = wire::encode(&Request::RecoveryStats)?;
+            let frame = Request::RecoveryStats.encode()?;
             let asked = stream::iter(live).map(|peer| self.call_frame(peer, frame.clone()));
             let in_time = self.ports.clock.sleep(ASKED_FOR);
             let mut answers = std::pin::pin!(asked.buffer_unordered(ASKED_AT_ONCE).take_until(in_time));

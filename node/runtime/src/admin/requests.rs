@@ -7,10 +7,9 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::{Either, select};
-use shoal_cluster::common::rpc::send_error;
-use shoal_messages::{AdminReply, AdminRequest, Call, Reply};
+use shoal_messages::{AdminReply, AdminRequest, FlowHeader};
 use shoal_ports::{Flow, FlowReader, FlowWriter};
-use shoal_types::{Error, MeshId, PeerId, Result};
+use shoal_types::{Error, MeshId, PeerId, Result, wire};
 
 use crate::admin::disaster::{RecoveryCommand, RecoveryUpdate};
 use crate::services::Services;
@@ -35,7 +34,7 @@ impl Services {
         request: AdminRequest,
     ) -> Result<(AdminReply, AdminAnswer)> {
         let open = async {
-            let Flow { writer, reader } = self.ports.transport.open(peer, Call::Admin { request }.encode()?).await?;
+            let Flow { writer, reader } = self.ports.transport.open(peer, FlowHeader::Admin(request).encode()?).await?;
             writer.finish().await?;
             Ok(AdminAnswer { peer, reader })
         };
@@ -49,10 +48,7 @@ impl Services {
             self.timeout(&format!("the answer of peer {}", peer.short()), SILENCE_MAX, answer.reader.next()).await?;
         let frame =
             frame.ok_or_else(|| Error::Unreachable { peer, why: "it ended a flow without an answer".into() })?;
-        match Reply::decode(&frame)? {
-            Reply::Admin { reply } => Ok(reply),
-            _ => Ok(AdminReply::Unknown),
-        }
+        wire::named::decode(&frame)?
     }
 
     /// Runs a request with the same checks as one that arrives at this peer's own gateway.
@@ -86,13 +82,8 @@ impl Services {
             }
             AdminRequest::Unknown => Ok(AdminReply::Unknown),
         };
-        match outcome {
-            Ok(reply) => {
-                writer.send(Reply::Admin { reply }.encode()?).await?;
-                writer.finish().await
-            }
-            Err(error) => send_error(writer, error).await,
-        }
+        writer.send(wire::named::encode(&outcome)?).await?;
+        writer.finish().await
     }
 
     fn is_member_of(&self, mesh: MeshId) -> bool {
@@ -108,7 +99,7 @@ impl Services {
         let mut updates = self.recover(command);
         let mut objects = 0;
         loop {
-            writer.send(Reply::Admin { reply: AdminReply::Progress { objects } }.encode()?).await?;
+            writer.send(wire::named::encode(&Ok::<_, Error>(AdminReply::Progress { objects }))?).await?;
             let Either::Left((update, _)) = select(updates.next(), self.ports.clock.sleep(HEARTBEAT)).await else {
                 continue;
             };

@@ -35,7 +35,7 @@ impl Services {
                 share_ppm: shares.get(&info.id).copied().unwrap_or(0),
                 is_self: info.id == self.me,
                 health: if info.leaves && health == Health::Alive { Health::Leaving } else { health },
-                info: if info.is_guest() { PeerInfo { weight: 0, ..info } } else { info },
+                info: if info.is_guest { PeerInfo { weight: 0, ..info } } else { info },
                 since_ms,
             };
             let mut gone = BTreeSet::new();
@@ -124,5 +124,6 @@ fn nothing_of(id: PeerId) -> PeerInfo {
         revision: 0,
         mesh: None,
         replicas: None,
+        is_guest: false,
     }
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use shoal_types::{LinkRoute, PeerId, PeerLink, PeerUsage, ProcessUsage, Request, Response, Result};
+use shoal_messages::{Request, Response};
+use shoal_types::{LinkRoute, PeerId, PeerLink, PeerUsage, ProcessUsage, Result};
 
 use crate::services::Services;
 

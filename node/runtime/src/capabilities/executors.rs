@@ -27,7 +27,7 @@ impl Executor {
             slots: info.slots.clamp(1, SLOTS_MAX),
             incarnation: info.incarnation,
             leaves: info.leaves,
-            is_guest: info.is_guest(),
+            is_guest: info.is_guest,
         }
     }
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use shoal_types::{Error, ErrorClass, Fitness, PeerId, ProgramNeeds, Request, Response};
+use shoal_messages::{Request, Response};
+use shoal_types::{Error, ErrorClass, Fitness, PeerId, ProgramNeeds};
 
 use super::KnownCapabilities;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::env::consts::{ARCH, OS};
 
 use futures::{StreamExt, stream};
-use shoal_messages::{Call, HostPlatform, Reply};
+use shoal_messages::{HostPlatform, Request, Response};
 use shoal_types::PeerId;
 
 use super::KnownCapabilities;
@@ -21,12 +21,7 @@ impl KnownCapabilities {
     }
 
     async fn ask_platform(&self, peer: PeerId) -> Option<(PeerId, HostPlatform)> {
-        if peer == self.me {
-            return Some((peer, own_platform()));
-        }
-        let call = Call::Platform.encode().ok()?;
-        let answer = self.ports.transport.call(peer, call, self.config.timing.call).await.ok()?;
-        let Ok(Reply::Platform { platform }) = Reply::decode(&answer) else { return None };
+        let Ok(Response::Platform(platform)) = self.call(peer, Request::Platform).await else { return None };
         Some((peer, platform))
     }
 }

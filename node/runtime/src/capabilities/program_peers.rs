@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use shoal_cluster::common::lock;
-use shoal_types::{ErrorClass, JobId, PeerId, Request, Response, Result};
+use shoal_messages::{Request, Response};
+use shoal_types::{ErrorClass, JobId, PeerId, Result};
 
 use super::KnownCapabilities;
 

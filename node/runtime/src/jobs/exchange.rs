@@ -16,9 +16,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use shoal_cluster::common::rpc::{first_frame, send_error};
-use shoal_messages::OutputPartsHeader;
+use shoal_messages::FlowHeader;
 use shoal_ports::{Flow, FlowReader, FlowWriter, FrameStream};
-use shoal_types::{Error, FlowHeader, InputPin, OutputId, PeerId, Result, wire};
+use shoal_types::{Error, InputPin, OutputId, PeerId, Result, wire};
 
 use crate::jobs::Jobs;
 
@@ -39,14 +39,14 @@ impl Jobs {
         outputs: Vec<OutputId>,
         bucket: u32,
     ) -> Result<FrameStream> {
-        let header = wire::encode(&FlowHeader::OutputsGet { outputs: outputs.clone(), bucket })?;
+        let header = FlowHeader::OutputsGet { outputs: outputs.clone(), bucket }.encode()?;
         self.fetch_by(holder, header, outputs).await
     }
 
     /// The same for other buckets of each output.
     pub(super) async fn fetch_parts(&self, holder: PeerId, parts: Vec<(OutputId, u32)>) -> Result<FrameStream> {
         let outputs = parts.iter().map(|(output, _)| *output).collect();
-        self.fetch_by(holder, OutputPartsHeader { parts }.encode()?, outputs).await
+        self.fetch_by(holder, FlowHeader::OutputParts { parts }.encode()?, outputs).await
     }
 
     async fn fetch_by(&self, holder: PeerId, header: Bytes, outputs: Vec<OutputId>) -> Result<FrameStream> {
@@ -85,7 +85,7 @@ pub(super) async fn send(
             Err(error) if at == 0 => return send_error(writer, error).await,
             Err(_) => break,
         };
-        writer.send(if at == 0 { wire::encode(&Ok::<(), Error>(()))? } else { Bytes::new() }).await?;
+        writer.send(if at == 0 { wire::named::encode(&Ok::<(), Error>(()))? } else { Bytes::new() }).await?;
         while let Some(frame) = frames.next().await {
             // An error here resets the flow, and the reader tries elsewhere.
             writer.send(frame?).await?;

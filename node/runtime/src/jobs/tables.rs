@@ -16,8 +16,8 @@ use bytes::Bytes;
 use futures::{FutureExt, StreamExt};
 use shoal_cluster::common::lock;
 use shoal_glob::Glob;
+use shoal_messages::ScanDetail;
 use shoal_objects::gc::holds::Hold;
-use shoal_objects::metadata::listing::ScanDetail;
 use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
     Caller, ChunkId, Error, ErrorCode, JobId, JobPlan, JobTerms, ObjectName, ProgramReport, Query, QuerySource, Reach,

@@ -22,9 +22,10 @@ use serde::{Deserialize, Serialize};
 use shoal_cluster::common::background;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_job::PrefetchOrder;
+use shoal_messages::{Request, Response};
 use shoal_types::{
-    Error, JobId, JobStanding, JobTerms, OutputId, PeerId, ProgramReport, Request, Response, Result, Salvage,
-    TaskReport, TaskSpec, TaskTerms,
+    Error, JobId, JobStanding, JobTerms, OutputId, PeerId, ProgramReport, Result, Salvage, TaskReport, TaskSpec,
+    TaskTerms,
 };
 
 use crate::jobs::Jobs;

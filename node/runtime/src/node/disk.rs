@@ -8,7 +8,7 @@ use futures::{FutureExt, StreamExt, stream};
 use shoal_cluster::common::background;
 use shoal_cluster::common::disks::DiskCall;
 use shoal_cluster::common::shutdown::StopReason;
-use shoal_messages::Call;
+use shoal_messages::Request;
 use shoal_types::{DiskState, PeerId, Result};
 
 use crate::services::Services;
@@ -77,7 +77,7 @@ impl Services {
 
     /// Tells all live peers. A lost report does no harm: that of a failure is repeated, and expires otherwise.
     fn report_disk(&self, failure: Option<String>) {
-        let Ok(frame) = Call::Disk { failure }.encode() else { return };
+        let Ok(frame) = Request::Disk { failure }.encode() else { return };
         let peers: Vec<PeerId> = self.members.look(|table| table.live().map(|(peer, _)| peer).collect());
         let transport = self.ports.transport.clone();
         self.spawn("disk report", async move {

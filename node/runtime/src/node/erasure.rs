@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use shoal_cluster::common::{ServiceFuture, rpc};
+use shoal_messages::FlowHeader;
 use shoal_ports::{Flow, FlowWriter};
-use shoal_types::{Error, FlowHeader, Garbage, PeerId, Result, wire};
+use shoal_types::{Error, Garbage, PeerId, Result, wire};
 
 use crate::services::Services;
 
@@ -39,7 +40,7 @@ impl Services {
 
     /// Performs a step on behalf of another peer.
     pub(super) async fn serve_erasure(&self, step: ErasureStep, mut writer: Box<dyn FlowWriter>) -> Result<()> {
-        writer.send(wire::encode(&self.erase_here(step).await)?).await?;
+        writer.send(wire::named::encode(&self.erase_here(step).await)?).await?;
         writer.finish().await
     }
 
@@ -57,7 +58,7 @@ impl Services {
             ErasureStep::Repair => FlowHeader::RepairRegisters,
             ErasureStep::Rewrite => FlowHeader::RewriteRegisters,
         };
-        let open = self.ports.transport.open(member, wire::encode(&header)?);
+        let open = self.ports.transport.open(member, header.encode()?);
         let Flow { writer, mut reader } = self.timeout("asking for an erasure", self.config.timing.call, open).await?;
         writer.finish().await?;
         self.timeout("an erasure", STEP_TIME_MAX, rpc::first_frame(&mut reader, member)).await

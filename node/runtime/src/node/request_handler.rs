@@ -8,9 +8,9 @@ use futures::future::BoxFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_cluster::common::rpc::{RequestHandler, read_end, send_error};
 use shoal_job::PrefetchOrder;
-use shoal_messages::{Call, FlowKind, Reply};
+use shoal_messages::{FlowHeader, Request, Response};
 use shoal_ports::Flow;
-use shoal_types::{FlowHeader, JobStanding, PeerId, RegisterKey, RegisterOp, Request, Response, Result, TaskTerms};
+use shoal_types::{Error, JobSummary, PeerId, RegisterKey, RegisterOp, Result, wire};
 
 use crate::capabilities::platforms::own_platform;
 use crate::jobs::worker::WorkerMsg;
@@ -44,11 +44,8 @@ impl Services {
                 let _request = is_awaited.then(|| ClientRequest::begin(&self.node));
                 self.consensus.accept_from(from, layout, key, op).await.map(Response::Register)
             }
-            Request::RegisterScan { layout, span, after, limit } => {
-                self.metadata.scan_here(from, layout, span, after, limit).await
-            }
-            Request::ListNames { layout, span, after, limit } => {
-                self.metadata.list_names_here(from, layout, span, after, limit).await
+            Request::RegisterScan { layout, span, after, limit, detail } => {
+                self.metadata.scan_here(detail, from, layout, span, after, limit).await
             }
             Request::ChunkHas { chunks } => {
                 self.chunks.has(chunks.into_iter().map(|chunk| (chunk, None)).collect()).await.map(Response::Has)
@@ -76,8 +73,7 @@ impl Services {
                 let insists = self.layouts.other_replicas(replicas).is_some();
                 Ok(Response::Empty(!insists && self.layouts.holds_nothing().await?))
             }
-            Request::JobList => Ok(Response::Jobs(self.jobs.summaries().await)),
-            Request::IsJobRunning { job } => Ok(Response::Runs(self.jobs.standing(job) == JobStanding::Runs)),
+            Request::JobList => Ok(latest_that_fit(self.jobs.summaries().await)),
             Request::JobForget { job } => {
                 self.jobs.disown(job);
                 Ok(Response::Done)
@@ -154,79 +150,63 @@ impl Services {
                 Ok(Response::Done)
             }
             Request::Condition => self.condition().await.map(Response::Condition),
+            Request::Capabilities => Ok(Response::Capabilities((*self.capabilities.own).clone())),
+            Request::Witness { history, witnesses, seen, uptime_ms } => {
+                Ok(self.consensus.witness(from, &history, witnesses, seen, uptime_ms))
+            }
+            Request::History => Ok(self.consensus.tell_history()),
+            Request::DropOutputs { outputs } => {
+                self.jobs.drop_outputs_here(outputs);
+                Ok(Response::Done)
+            }
+            Request::Prefetch { outputs, buckets, bucket_bytes } => {
+                self.jobs.prefetch_here(PrefetchOrder { peer: self.me, outputs, buckets, bucket_bytes });
+                Ok(Response::Done)
+            }
+            Request::Time => {
+                Ok(Response::Time { machine_ms: self.time.machine_ms(), agreed_ms: self.time.agreed_ms() })
+            }
+            Request::Platform => Ok(Response::Platform(own_platform())),
+            Request::Disk { failure } => {
+                self.note_disk_report(from, failure.as_deref());
+                Ok(Response::Done)
+            }
+            Request::QuerySource { owner, sql, options } => {
+                self.jobs.clone().serve_query_source(owner, sql, options).boxed().await
+            }
+            Request::ActorJob { caller, source, title, options } => {
+                self.jobs.clone().serve_actor_job(caller, source, title, options).boxed().await
+            }
+            Request::ShipmentFitness { shipment } => {
+                Ok(Response::Fitness(self.jobs.shipment_fitness_here(&shipment).boxed().await))
+            }
+            Request::Unknown => Err(self.unknown_message()),
         }
     }
 
-    pub(super) fn reply_to(&self, from: PeerId, call: Call) -> Reply {
-        match call {
-            Call::Capabilities => Reply::Capabilities { capabilities: (*self.capabilities.own).clone() },
-            Call::Witness { history, witnesses, seen, uptime_ms } => {
-                self.consensus.witness(from, &history, witnesses, seen, uptime_ms)
-            }
-            Call::History => self.consensus.tell_history(),
-            Call::Echo { padding } => Reply::Echo { padding },
-            Call::DropOutputs { outputs } => {
-                self.jobs.drop_outputs_here(outputs);
-                Reply::DropOutputs
-            }
-            Call::Prefetch { outputs, buckets, bucket_bytes } => {
-                self.jobs.prefetch_here(PrefetchOrder { peer: self.me, outputs, buckets, bucket_bytes });
-                Reply::Prefetch
-            }
-            Call::Time => Reply::Time { machine_ms: self.time.machine_ms(), agreed_ms: self.time.agreed_ms() },
-            Call::Platform => Reply::Platform { platform: own_platform() },
-            Call::Disk { failure } => {
-                self.note_disk_report(from, failure.as_deref());
-                Reply::Disk
-            }
-            // It is served only as a flow.
-            Call::Admin { .. } => Reply::Unknown,
-            // The router answers the calls that take time.
-            Call::QuerySource { .. }
-            | Call::ActorJob { .. }
-            | Call::ShipmentFitness { .. }
-            | Call::ScanWithoutContents { .. }
-            | Call::Unknown => Reply::Unknown,
-        }
+    fn unknown_message(&self) -> Error {
+        let (name, version) = (&self.config.info.name, &self.config.info.version);
+        Error::not_supported(format!("{name} runs Shoal {version}, which does not know this request"), "upgrade it")
+    }
+
+    async fn refuse_flow(&self, Flow { writer, reader }: Flow, error: Error) -> Result<()> {
+        let told = send_error(writer, error).await;
+        self.drain(reader).await;
+        told
     }
 
     /// Serves a flow that another peer opened, to its end.
     pub(super) async fn serve_flow(self: Arc<Self>, from: PeerId, header: Bytes, flow: Flow) {
-        if let Err(error) = self.serve(from, &header, flow).await {
+        let served = match FlowHeader::decode(&header) {
+            Ok(header) => self.serve_header(from, header, flow).await,
+            Err(error) => self.refuse_flow(flow, error).await,
+        };
+        if let Err(error) = served {
             tracing::debug!(%error, from = %from.short(), "a flow ended early");
         }
     }
 
-    async fn serve(self: &Arc<Self>, from: PeerId, header: &Bytes, flow: Flow) -> Result<()> {
-        match FlowKind::decode(header) {
-            Ok(FlowKind::Header(header)) => self.serve_header(from, *header, flow).await,
-            Ok(FlowKind::Call(Call::Admin { request })) => {
-                self.serve_admin_request(from, request, read_end(flow).await?).boxed().await
-            }
-            Ok(FlowKind::Call(call)) => {
-                let mut writer = read_end(flow).await?;
-                writer.send(self.reply_to(from, call).encode()?).await?;
-                writer.finish().await
-            }
-            Ok(FlowKind::Orders(orders)) => {
-                self.await_links_as_guest().await;
-                self.jobs.serve_orders(from, *orders, flow).boxed().await
-            }
-            Ok(FlowKind::OutputParts(wanted)) => {
-                self.jobs.serve_outputs(from, wanted.parts.into_iter(), read_end(flow).await?).boxed().await
-            }
-            Ok(FlowKind::NamedActor) => self.named_actors.serve_named_actor(flow).boxed().await,
-            Ok(FlowKind::Value) => self.jobs.serve_value(flow).boxed().await,
-            Err(error) => {
-                let Flow { writer, reader } = flow;
-                let told = send_error(writer, error).await;
-                self.drain(reader).await;
-                told
-            }
-        }
-    }
-
-    async fn serve_header(&self, from: PeerId, header: FlowHeader, flow: Flow) -> Result<()> {
+    async fn serve_header(self: &Arc<Self>, from: PeerId, header: FlowHeader, flow: Flow) -> Result<()> {
         match header {
             FlowHeader::ChunkPut { chunk, bytes, copies } => {
                 self.gc.note_writer(from);
@@ -242,14 +222,6 @@ impl Services {
             FlowHeader::FragmentGet { job, fragment } => {
                 self.jobs.serve_fragment(from, job, fragment, read_end(flow).await?).await
             }
-            FlowHeader::TaskRun(spec) => {
-                // Its sender does not say whether the task starts processes.
-                let terms = TaskTerms { runs_programs: true, ..TaskTerms::default() };
-                self.jobs.serve_task(from, spec, terms, Arc::default(), flow).await
-            }
-            FlowHeader::OutputGet { output, bucket } => {
-                self.jobs.serve_outputs(from, [(output, bucket)].into_iter(), read_end(flow).await?).await
-            }
             FlowHeader::OutputsGet { outputs, bucket } => {
                 let parts = outputs.into_iter().map(move |output| (output, bucket));
                 self.jobs.serve_outputs(from, parts, read_end(flow).await?).await
@@ -263,12 +235,22 @@ impl Services {
             FlowHeader::CollectGarbage { is_dry_run } => {
                 self.gc.serve_collection(is_dry_run, read_end(flow).await?).await
             }
-            FlowHeader::TaskStart { spec, terms } => {
-                self.jobs.serve_task(from, spec, terms, Arc::default(), flow).await
+            FlowHeader::Orders(orders) => {
+                self.await_links_as_guest().await;
+                self.jobs.serve_orders(from, *orders, flow).boxed().await
             }
-            FlowHeader::TaskStartWith { spec, terms, job_terms } => {
-                self.jobs.serve_task(from, spec, terms, job_terms.into(), flow).await
+            FlowHeader::OutputParts { parts } => {
+                self.jobs.serve_outputs(from, parts.into_iter(), read_end(flow).await?).boxed().await
             }
+            FlowHeader::NamedActor => self.named_actors.serve_named_actor(flow).boxed().await,
+            FlowHeader::Value => self.jobs.serve_value(flow).boxed().await,
+            FlowHeader::Admin(request) => self.serve_admin_request(from, request, read_end(flow).await?).boxed().await,
+            FlowHeader::Echo { padding } => {
+                let mut writer = read_end(flow).await?;
+                writer.send(padding).await?;
+                writer.finish().await
+            }
+            FlowHeader::Unknown => self.refuse_flow(flow, self.unknown_message()).await,
             FlowHeader::KeptAnswer(key) => self.kept_answers.serve_kept_answer(key, flow).await,
             FlowHeader::ActorRun => self.user_actors.serve_actor(flow).await,
             FlowHeader::TaskAwait { output, epoch } => self.jobs.serve_await(output, epoch, flow).await,
@@ -285,13 +267,20 @@ impl Services {
     }
 }
 
+/// Leaves the oldest jobs out of an answer that would not fit a frame.
+fn latest_that_fit(mut jobs: Vec<JobSummary>) -> Response {
+    while wire::named::encode(&jobs).is_ok_and(|frame| frame.len() > wire::FRAME_BYTES_MAX / 8 * 7) {
+        jobs.truncate(jobs.len() * 3 / 4);
+    }
+    Response::Jobs(jobs)
+}
+
 /// Whether the caller relies on this peer to remember its promises.
 fn reads_registers(request: &Request) -> bool {
     matches!(
         request,
         Request::Register { .. }
             | Request::RegisterScan { .. }
-            | Request::ListNames { .. }
             | Request::RegisterBallots { .. }
             | Request::ListReferencedChunks { .. }
     )

@@ -10,10 +10,9 @@ use shoal_cluster::common::given_up;
 use shoal_cluster::layout::manager::LayoutMsg;
 use shoal_cluster::layout::merge::ClusterInfo;
 use shoal_cluster::membership::members::MembersMsg;
-use shoal_messages::{Call, Reply};
-use shoal_objects::metadata::listing::ScanDetail;
-use shoal_ports::Inbound;
-use shoal_types::{Error, Gossip, QuerySource, Request, Response, wire};
+use shoal_messages::{Gossip, Request, Response};
+use shoal_ports::{Inbound, Reply};
+use shoal_types::Error;
 use tokio::sync::mpsc;
 
 use crate::services::Services;
@@ -89,11 +88,9 @@ impl Services {
             Inbound::Up { peer, .. } if self.is_given_up(peer) => self.layouts.send_record(peer),
             Inbound::Gossip { from, .. } | Inbound::Open { from, .. } if self.is_given_up(from) => {}
             Inbound::Call { from, request, reply }
-                if self.is_given_up(from) && Call::decode(&request) != Ok(Call::History) =>
+                if self.is_given_up(from) && Request::decode(&request) != Ok(Request::History) =>
             {
-                if let Ok(frame) = wire::encode(&Err::<Response, Error>(given_up::refusal(from))) {
-                    reply.send(frame);
-                }
+                respond(reply, &Err(given_up::refusal(from)));
             }
             Inbound::Up { peer, info } => {
                 self.consensus.note_link(peer, &info);
@@ -107,7 +104,7 @@ impl Services {
             }
             Inbound::Refused { address, why } => members.cast(MembersMsg::Refused { address, why }),
             Inbound::Found { address } => members.cast(MembersMsg::Found { address }),
-            Inbound::Gossip { from, frame } => match wire::decode::<Gossip>(&frame) {
+            Inbound::Gossip { from, frame } => match Gossip::decode(&frame) {
                 Ok(Gossip::Swim(packet)) => members.cast(MembersMsg::Swim { from, packet }),
                 Ok(Gossip::Dead { incarnation }) => members.cast(MembersMsg::Dead { from, incarnation }),
                 Ok(Gossip::StaleIncarnation { incarnation }) => {
@@ -123,66 +120,26 @@ impl Services {
                     members.cast(MembersMsg::NotInCluster(from));
                     self.layouts.actor.cast(LayoutMsg::NotInCluster(from));
                 }
+                Ok(Gossip::Unknown) => {}
                 Err(error) => tracing::warn!(%error, from = %from.short(), "invalid gossip frame"),
             },
-            Inbound::Call { from, request, reply }
-                if Call::is_in(&request)
-                    && let Ok(Call::ScanWithoutContents { layout, span, after, limit }) = Call::decode(&request) =>
-            {
-                let services = self.clone();
-                self.respond(reply, async move {
-                    services.consensus.await_confirmation(from).await?;
-                    services.metadata.page_here(ScanDetail::WithoutContents, from, layout, span, after, limit).await
-                });
-            }
-            Inbound::Call { from, request, reply } if Call::is_in(&request) => {
-                let send = move |answer: Result<Reply, Error>| {
-                    let frame = answer.and_then(|answer| answer.encode());
-                    match frame.or_else(|error| wire::encode(&Err::<Response, Error>(error))) {
-                        Ok(frame) => reply.send(frame),
-                        Err(error) => tracing::error!(%error, "a reply could not be encoded"),
-                    }
-                };
-                match Call::decode(&request) {
-                    Ok(Call::QuerySource { owner, sql, options }) => {
-                        let answer = self.jobs.clone().serve_query_source(owner, sql, options);
-                        self.spawn("call", async move { send(answer.await) });
-                    }
-                    Ok(Call::ActorJob { caller, front_end, source, title, options }) => {
-                        let source = QuerySource { front_end, bytes: source.into() };
-                        let answer = self.jobs.clone().serve_actor_job(caller, source, title, options);
-                        self.spawn("call", async move { send(answer.await) });
-                    }
-                    Ok(Call::ShipmentFitness { shipment }) => {
-                        let jobs = self.jobs.clone();
-                        self.spawn("call", async move {
-                            let fitness = jobs.shipment_fitness_here(&shipment).await;
-                            send(Ok(Reply::ShipmentFitness { fitness }));
-                        });
-                    }
-                    call => send(call.map(|call| self.reply_to(from, call))),
-                }
-            }
             Inbound::Call { from, request, reply } => {
                 let services = self.clone();
-                self.respond(reply, async move { services.answer(from, wire::decode::<Request>(&request)?).await });
+                self.spawn("call", async move {
+                    let answer = async { services.answer(from, Request::decode(&request)?).await };
+                    respond(reply, &answer.await);
+                });
             }
             Inbound::Open { from, header, flow } => {
                 self.spawn("flow", self.clone().serve_flow(from, header, flow));
             }
         }
     }
+}
 
-    fn respond(
-        &self,
-        reply: shoal_ports::Reply,
-        answer: impl Future<Output = Result<Response, Error>> + Send + 'static,
-    ) {
-        self.spawn("call", async move {
-            match wire::encode(&answer.await) {
-                Ok(frame) => reply.send(frame),
-                Err(error) => tracing::error!(%error, "a response could not be encoded"),
-            }
-        });
+fn respond(reply: Reply, answer: &Result<Response, Error>) {
+    match Response::encode(answer) {
+        Ok(frame) => reply.send(frame),
+        Err(error) => tracing::error!(%error, "a response could not be encoded"),
     }
 }

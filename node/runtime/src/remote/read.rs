@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use shoal_cluster::common::rpc;
+use shoal_messages::FlowHeader;
 use shoal_ports::{Flow, FlowWriter};
-use shoal_types::{Error, FlowHeader, PeerId, RemoteFile, RemoteStats, Result, wire};
+use shoal_types::{Error, PeerId, RemoteFile, RemoteStats, Result, wire};
 
 use super::RemoteBlocks;
 
@@ -27,7 +28,7 @@ impl RemoteBlocks {
         }
         match self.read_remote_here(&file, start..end).await {
             Ok((bytes, traffic)) => {
-                writer.send(wire::encode(&Ok::<_, Error>((bytes.len() as u32, traffic)))?).await?;
+                writer.send(wire::named::encode(&Ok::<_, Error>((bytes.len() as u32, traffic)))?).await?;
                 rpc::send_frames(&mut writer, bytes).await?;
                 writer.finish().await
             }
@@ -43,7 +44,7 @@ impl RemoteBlocks {
     ) -> Result<(Bytes, RemoteStats)> {
         let work = async {
             let header = FlowHeader::RemoteGet { file: file.clone(), range: (range.start, range.end) };
-            let Flow { writer, mut reader } = self.ports.transport.open(owner, wire::encode(&header)?).await?;
+            let Flow { writer, mut reader } = self.ports.transport.open(owner, header.encode()?).await?;
             writer.finish().await?;
             let (length, traffic) = rpc::first_frame::<(u32, RemoteStats)>(&mut reader, owner).await?;
             if u64::from(length) != range.end - range.start {

@@ -22,7 +22,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use shoal_cluster::common::lock;
 use shoal_cluster::common::node::Node;
-use shoal_types::{JobPlan, PeerId, Request, ResultKey, wire};
+use shoal_messages::Request;
+use shoal_types::{JobPlan, PeerId, ResultKey, wire};
 
 use self::cache::{AnswerCache, CLAIM_TIME, KeeperReply, KeeperRequest};
 pub(crate) use self::claim::Claim;

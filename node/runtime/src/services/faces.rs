@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use shoal_cluster::common::lock;
-use shoal_types::{Faces, PeerId, Request, Response};
+use shoal_messages::{Request, Response};
+use shoal_types::{Faces, PeerId};
 
 use crate::services::Services;
 

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::select;
-use shoal_types::{Live, ObjectName, PeerId, Request};
+use shoal_messages::Request;
+use shoal_types::{Live, ObjectName, PeerId};
 
 use crate::streams::Streams;
 

@@ -208,7 +208,7 @@ impl Streams {
     /// Whether this peer may be the substitute for an acceptor, whose markers are not on its disk.
     fn has_members_without_engine(&self) -> bool {
         let builds = self.jobs.capabilities.builds();
-        let lacks_engine = |info: &Arc<PeerInfo>| !info.is_guest() && builds.lacks_engine(&info.version);
+        let lacks_engine = |info: &Arc<PeerInfo>| !info.is_guest && builds.lacks_engine(&info.version);
         self.members.look(|table| table.entries.values().filter_map(|entry| entry.info.as_ref()).any(lacks_engine))
     }
 

@@ -4,13 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use shoal_messages::{Capabilities, OrdersHeader};
+use shoal_messages::{Capabilities, FlowHeader, OrdersHeader, Request, Response};
 use shoal_mocks::{Compute, Frames, Network, WAIT, ports};
 use shoal_ports::{Inbound, Ports, Reply};
-use shoal_types::{
-    FragmentId, JobId, JobTerms, OutputId, PeerId, Request, Response, Result, StageId, TaskId, TaskSpec, TaskTerms,
-    wire,
-};
+use shoal_types::{FragmentId, JobId, JobTerms, OutputId, PeerId, StageId, TaskId, TaskSpec, TaskTerms};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::node::peer::Peer;
@@ -49,16 +46,16 @@ impl Worker {
         };
         let terms = TaskTerms { runs_programs: true, ..TaskTerms::default() };
         let orders = OrdersHeader { terms, job_terms: JobTerms::default(), first: spec };
-        let header = orders.encode().unwrap();
+        let header = FlowHeader::Orders(Box::new(orders)).encode().unwrap();
         self.network.comes(Inbound::Open { from: COORDINATOR, header, flow: Frames::flow([]) }).await;
     }
 
     async fn release(&self, job: JobId) {
         let (answer, answered) = oneshot::channel();
         let reply = Reply::new(move |frame| drop(answer.send(frame)));
-        let request = wire::encode(&Request::JobRelease { job }).unwrap();
+        let request = Request::JobRelease { job }.encode().unwrap();
         self.network.comes(Inbound::Call { from: COORDINATOR, request, reply }).await;
-        let answer = wire::decode::<Result<Response>>(&answered.await.unwrap()).unwrap();
+        let answer = Response::decode(&answered.await.unwrap());
         assert!(matches!(answer, Ok(Response::Done)));
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use shoal_cluster::common::lock;
-use shoal_messages::{Capabilities, OrdersHeader};
+use shoal_messages::{Capabilities, FlowHeader, OrdersHeader};
 use shoal_mocks::{Compute, Frames, Network, PANIC, Tasks, WAIT, ports};
 use shoal_ports::{Clock, Inbound, Ports, Spawner, TaskHandle};
 use shoal_types::{Error, FragmentId, JobId, OutputId, PeerId, Query, StageId, TaskId, TaskSpec};
@@ -135,7 +135,13 @@ async fn a_task_that_panics_frees_its_slot() {
             inputs: vec![],
             memory_bytes: 1,
         };
-        let header = OrdersHeader { terms: Default::default(), job_terms: Default::default(), first }.encode().unwrap();
+        let header = FlowHeader::Orders(Box::new(OrdersHeader {
+            terms: Default::default(),
+            job_terms: Default::default(),
+            first,
+        }))
+        .encode()
+        .unwrap();
         network.comes(Inbound::Open { from: coordinator, header, flow: Frames::flow([]) }).await;
         until("the start of a task", || compute.begun() > partition as usize).await;
     }

@@ -24,6 +24,7 @@ fn info(id: PeerId) -> PeerInfo {
         revision: 0,
         mesh: None,
         replicas: None,
+        is_guest: false,
     }
 }
 

@@ -92,10 +92,7 @@ pub struct ObjectEntry {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        Ballot, LayoutId, MeshId, PeerId, PrepareReply, RegisterEntry, RegisterKey, RegisterOp, RegisterReply, Request,
-        Response, wire,
-    };
+    use crate::wire;
 
     #[test]
     fn an_md5_that_is_not_there_takes_a_byte_and_reads_back_as_none() {
@@ -115,32 +112,9 @@ mod tests {
         assert_eq!(bytes.map(|bytes| wire::decode::<Manifest>(&bytes).unwrap()), [with, without]);
     }
 
-    /// Without a bound, the acceptor of the peer that put an object of 500 GiB kept a value
-    /// that fits no frame. The name was unreadable from then on, and no layout change could
-    /// finish.
     #[test]
-    fn the_longest_value_fits_into_every_frame() {
-        let name = ObjectName::new(format!("{}/{}", "b".repeat(63), "k".repeat(ObjectName::KEY_BYTES_MAX))).unwrap();
-        let ballot = Ballot { counter: u64::MAX, proposer: PeerId::from_bytes([255; 32]) };
-        let layout = LayoutId { mesh: MeshId::from_bytes([255; 16]), version: u64::MAX };
-        let value = Some(Bytes::from(vec![0; RegisterOp::VALUE_BYTES_MAX]));
-        let key = RegisterKey::Version(name, u64::MAX);
-        let op = RegisterOp::Accept { ballot, value: value.clone() };
-        let promised = PrepareReply::Promised { accepted: ballot, value: value.clone() };
-        let entry = RegisterEntry { key: key.clone(), promised: ballot, accepted: ballot, value: value.clone() };
-        for frame in [
-            wire::encode(&Request::Register { layout, key, op }).unwrap(),
-            answer(Response::Register(RegisterReply::Prepare(promised))),
-            answer(Response::Register(RegisterReply::Read { accepted: ballot, value })),
-            answer(Response::Entries { entries: vec![entry], more: true }),
-        ] {
-            assert!(frame.len() <= wire::FRAME_BYTES_MAX, "{}", frame.len());
-        }
+    fn a_manifest_has_a_bounded_number_of_chunks() {
         assert!(Manifest::check_chunks(Manifest::CHUNKS_MAX).is_ok());
         assert!(Manifest::check_chunks(Manifest::CHUNKS_MAX + 1).unwrap_err().hint().contains("several objects"));
-    }
-
-    fn answer(response: Response) -> Bytes {
-        wire::encode(&Ok::<_, Error>(response)).unwrap()
     }
 }

@@ -1,8 +1,9 @@
 //! What is listed is what is there, for whoever asks next.
 
 use bytes::Bytes;
+use shoal_messages::{Request, Response, ScanDetail};
 use shoal_runtime::PutCondition;
-use shoal_types::{Error, LayoutId, RegisterKind, RegisterSpan, Request, Response, Result, wire};
+use shoal_types::{Error, LayoutId, RegisterKind, RegisterSpan, Result};
 
 use super::asking::{Mesh, SECOND, mesh_in, mesh_with, name};
 use super::*;
@@ -72,10 +73,12 @@ fn a_member_lists_for_nobody_who_works_under_another_layout() {
         let scan = async |version| {
             let span = RegisterSpan::under(RegisterKind::Object, "b/");
             let layout = LayoutId { version, ..layout };
-            let scan = wire::encode(&Request::RegisterScan { layout, span, after: None, limit: 9 }).unwrap();
+            let scan = Request::RegisterScan { layout, span, after: None, limit: 9, detail: ScanDetail::Whole }
+                .encode()
+                .unwrap();
             let world = mesh.world.clone();
             let answer = mesh.ask(async move { world.call(HostId(0), HostId(1), asked, scan).await }).await.unwrap();
-            wire::decode::<Result<Response>>(&answer).unwrap()
+            Response::decode(&answer)
         };
         assert!(matches!(scan(layout.version).await, Ok(Response::Entries { entries, .. }) if entries.len() == 1));
         for theirs in [layout.version - 1, layout.version + 1] {

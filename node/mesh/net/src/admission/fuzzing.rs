@@ -48,6 +48,7 @@ pub fn admissions() -> Vec<Vec<u8>> {
         revision: 0,
         mesh: None,
         replicas: None,
+        is_guest: false,
     };
     let said: [&[Message]; 3] = [
         &[Message::Welcome([2; PROOF_BYTES], Box::new(info.clone())), Message::Done],

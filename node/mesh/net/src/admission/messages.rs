@@ -5,7 +5,7 @@
 //!   message   1 kind  | 2 length (LE)  | body
 //! ```
 
-use shoal_types::{PeerId, PeerInfo};
+use shoal_types::{PeerId, PeerInfo, wire};
 
 use super::Refusal;
 use crate::Secret;
@@ -91,11 +91,11 @@ impl Message {
             }
             Self::Welcome(proof, info) => {
                 bytes.extend_from_slice(proof);
-                postcard::to_extend(info, &mut bytes).ok()?;
+                bytes.extend(wire::named::encode(info).ok()?);
                 1
             }
             Self::Info(info) => {
-                postcard::to_extend(info, &mut bytes).ok()?;
+                bytes.extend(wire::named::encode(info).ok()?);
                 2
             }
             Self::Done => 3,
@@ -141,8 +141,7 @@ impl Message {
 }
 
 fn decode_info(bytes: &[u8]) -> Option<Box<PeerInfo>> {
-    let (info, rest) = postcard::take_from_bytes::<PeerInfo>(bytes).ok()?;
-    (rest.is_empty() && info.fits()).then(|| Box::new(info))
+    wire::named::decode::<Box<PeerInfo>>(bytes).ok().filter(|info| info.fits())
 }
 
 /// Everything that a proof binds together.
@@ -212,6 +211,7 @@ mod tests {
             revision: 0,
             mesh: None,
             replicas: None,
+            is_guest: false,
         }
     }
 

@@ -41,6 +41,7 @@ impl Bench {
             revision: 0,
             mesh: None,
             replicas: None,
+            is_guest: false,
         };
         let connection = Connection {
             id: ConnectionId::new_unchecked(self.ids),

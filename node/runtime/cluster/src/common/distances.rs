@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use futures::future::join;
 use futures::{FutureExt, StreamExt, stream};
-use shoal_types::{PeerId, Request, Response, Result, wire};
+use shoal_messages::{Request, Response};
+use shoal_types::{PeerId, Result};
 use tokio::sync::Notify;
 
 use self::round_trip::{Distance, RoundTrip};
@@ -248,10 +249,10 @@ impl Node {
 
     async fn probe(&self, peer: PeerId) -> Result<()> {
         self.require_not_given_up(peer)?;
-        let (request, began) = (wire::encode(&Request::Neighbours)?, self.ports.clock.now());
+        let (request, began) = (Request::Neighbours.encode()?, self.ports.clock.now());
         let answer = self.ports.transport.call(peer, request, self.config.timing.call).await?;
         let took = self.ports.clock.now().saturating_sub(began);
-        let neighbours = match wire::decode::<Result<Response>>(&answer)? {
+        let neighbours = match Response::decode(&answer) {
             Ok(Response::Neighbours(named)) => named.into_iter().take(NEIGHBOURS_MAX).collect(),
             // A refusal measures the distance too.
             Ok(_) | Err(_) => Vec::new(),

@@ -33,7 +33,7 @@ impl MemberEntry {
 
     /// Whether it has said that it is a guest.
     pub fn is_guest(&self) -> bool {
-        self.info.as_deref().is_some_and(PeerInfo::is_guest)
+        self.info.as_deref().is_some_and(|info| info.is_guest)
     }
 
     /// Whether the mesh continues without it: temporary replicas take its place.

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{Either, FutureExt, select};
+use shoal_messages::{Request, Response};
 use shoal_ports::{Ports, TaskHandle};
-use shoal_types::{Error, Layout, MeshSettings, PeerId, PeerInfo, RecoveryRecord, Request, Response, Result, wire};
+use shoal_types::{Error, Layout, MeshSettings, PeerId, PeerInfo, RecoveryRecord, Result};
 
 use crate::common::background::{BackgroundLoops, catch_blocking_panic};
 use crate::common::client_load::ClientLoad;
@@ -98,7 +99,7 @@ impl Node {
 
     /// Whether this peer is a guest. That changes only with a restart.
     pub fn is_guest(&self) -> bool {
-        self.config.info.is_guest()
+        self.config.info.is_guest
     }
 
     /// Changes what this peer reports about itself. New links get it at once.
@@ -198,7 +199,7 @@ impl Node {
     /// Like [`Node::call`], with another time limit.
     pub async fn call_within(&self, to: PeerId, request: Request, limit: Duration) -> Result<Response> {
         if to != self.me {
-            return self.call_frame_within(to, wire::encode(&request)?, limit).await;
+            return self.call_frame_within(to, request.encode()?, limit).await;
         }
         let handler = self.handler.get().and_then(Weak::upgrade).ok_or_else(|| self.not_ready("it is stopping"))?;
         handler.handle(self.me, request).await
@@ -215,7 +216,7 @@ impl Node {
         let began = self.ports.clock.now();
         let answer = self.ports.transport.call(to, frame, limit).await?;
         self.note_call(to, began);
-        wire::decode::<Result<Response>>(&answer)?
+        Response::decode(&answer)
     }
 
     /// The error for an answer that does not fit the request.

@@ -1,13 +1,12 @@
 //! Frames of calls and flows between peers.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
-use shoal_messages::Call;
+use shoal_messages::{Request, Response};
 use shoal_ports::{Flow, FlowReader, FlowWriter};
-use shoal_types::{Error, LayoutId, PeerId, RegisterPlace, RegisterSpan, Request, Response, Result, wire};
+use shoal_types::{Error, PeerId, Result, wire};
 
 use crate::common::node::Node;
 
@@ -22,19 +21,6 @@ pub trait RequestHandler: Send + Sync {
 }
 
 impl Node {
-    /// Sends [`Call::ScanWithoutContents`] to another peer.
-    pub async fn scan_without_contents(
-        &self,
-        to: PeerId,
-        layout: LayoutId,
-        span: RegisterSpan,
-        after: Option<RegisterPlace>,
-        limit: u32,
-        within: Duration,
-    ) -> Result<Response> {
-        self.call_frame_within(to, Call::ScanWithoutContents { layout, span, after, limit }.encode()?, within).await
-    }
-
     /// Reads a flow to its end, for a bounded time. Dropped before that, it would
     /// be reset, and the other side might lose the answer.
     pub async fn drain(&self, mut reader: Box<dyn FlowReader>) {
@@ -48,7 +34,7 @@ impl Node {
 
 /// Answers a flow with an error.
 pub async fn send_error(mut writer: Box<dyn FlowWriter>, error: Error) -> Result<()> {
-    writer.send(wire::encode(&Err::<(), Error>(error))?).await?;
+    writer.send(wire::named::encode(&Err::<(), Error>(error))?).await?;
     writer.finish().await
 }
 
@@ -64,7 +50,7 @@ pub async fn send_frames(writer: &mut Box<dyn FlowWriter>, mut bytes: Bytes) -> 
 /// The first frame of an answering flow: a `Result`.
 pub async fn first_frame<T: serde::de::DeserializeOwned>(reader: &mut Box<dyn FlowReader>, from: PeerId) -> Result<T> {
     match reader.next().await? {
-        Some(frame) => wire::decode::<Result<T>>(&frame)?,
+        Some(frame) => wire::named::decode::<Result<T>>(&frame)?,
         None => Err(Error::Unreachable { peer: from, why: "it ended a flow without an answer".into() }),
     }
 }
@@ -105,7 +91,7 @@ pub async fn read_end(flow: Flow) -> Result<Box<dyn FlowWriter>> {
 /// Sends a length, then the bytes in frames.
 pub async fn send_with_length(mut writer: Box<dyn FlowWriter>, bytes: Bytes) -> Result<()> {
     let length = u32::try_from(bytes.len()).map_err(|_| Error::bug("more than 4 GiB in one value"))?;
-    writer.send(wire::encode(&Ok::<u32, Error>(length))?).await?;
+    writer.send(wire::named::encode(&Ok::<u32, Error>(length))?).await?;
     send_frames(&mut writer, bytes).await?;
     writer.finish().await
 }

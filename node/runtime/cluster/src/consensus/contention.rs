@@ -13,8 +13,9 @@ use std::time::Duration;
 
 use futures::channel::oneshot;
 use futures::future::{Either, select};
+use shoal_messages::{FlowHeader, RegisterSlot};
 use shoal_ports::{Flow, FlowReader, FlowWriter};
-use shoal_types::{Error, FlowHeader, PeerId, RegisterKey, RegisterSlot, Result, wire};
+use shoal_types::{Error, PeerId, RegisterKey, Result, wire};
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::common::lock;
@@ -212,7 +213,7 @@ impl Consensus {
         let busy = || Error::Busy { peer: self.me, retry_after_ms: 100 };
         let request = SlotRequest::new(self).ok_or_else(busy)?;
         let granted = async {
-            let header = wire::encode(&FlowHeader::RegisterSlot { key: key.clone() })?;
+            let header = FlowHeader::RegisterSlot { key: key.clone() }.encode()?;
             let flow = self.timeout("a place in a queue", CONFIRM_WITHIN, self.ports.transport.open(owner, header));
             let Flow { writer, mut reader } = flow.await?;
             while self.timeout("a slot", CONFIRM_WITHIN, self.receive_slot(&mut reader)).await? == RegisterSlot::Waits {
@@ -232,7 +233,7 @@ impl Consensus {
 
     async fn receive_slot(&self, reader: &mut Box<dyn FlowReader>) -> Result<RegisterSlot> {
         let frame = reader.next().await?.ok_or_else(|| self.unexpected("a slot"))?;
-        wire::decode::<Result<RegisterSlot>>(&frame)?
+        wire::named::decode::<Result<RegisterSlot>>(&frame)?
     }
 
     fn is_silent(&self, peer: PeerId) -> bool {
@@ -288,7 +289,7 @@ impl Consensus {
 }
 
 async fn report(writer: &mut Box<dyn FlowWriter>, state: RegisterSlot) -> Result<()> {
-    writer.send(wire::encode(&Ok::<_, Error>(state))?).await
+    writer.send(wire::named::encode(&Ok::<_, Error>(state))?).await
 }
 
 #[cfg(test)]

@@ -7,8 +7,9 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::channel::mpsc;
 use futures::future::{Either, select};
+use shoal_messages::{Request, Response};
 use shoal_register::{Action, Decision, Failure, IsBuiltOn, Outcome, Proposal};
-use shoal_types::{Ballot, Error, ErrorCode, LayoutId, PeerId, RegisterKey, Request, Response, Result};
+use shoal_types::{Ballot, Error, ErrorCode, LayoutId, PeerId, RegisterKey, Result};
 
 use crate::common::fault_injection::InjectedBug;
 use crate::common::lock;

@@ -12,7 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use futures::StreamExt;
-use shoal_types::{PeerId, Request, Result, wire};
+use shoal_messages::Request;
+use shoal_types::{PeerId, Result};
 
 use crate::common::fault_injection::InjectedBug;
 use crate::common::shutdown::StopReason;
@@ -61,7 +62,7 @@ impl Layouts {
             let staying = layout.voters();
             let remaining = staying.iter().map(|member| member.id).filter(|peer| !knowing.contains(peer));
             let remaining: Vec<PeerId> = remaining.filter(|peer| self.is_live(*peer)).collect();
-            let frame = wire::encode(&Request::LayoutLearn(layout.layout().as_ref().clone()))?;
+            let frame = Request::LayoutLearn(layout.layout().as_ref().clone()).encode()?;
             knowing.extend(self.announce(&frame, remaining).collect::<Vec<_>>().await);
             let known = staying.iter().filter(|member| knowing.contains(&member.id)).count();
             if known > staying.len() / 2 || self.has_injected(InjectedBug::GoesUntold) {

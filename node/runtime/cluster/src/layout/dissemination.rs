@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
 use ractor::ActorRef;
-use shoal_types::{Gossip, Layout, PeerId, Request, Response, wire};
+use shoal_messages::{Gossip, Request, Response};
+use shoal_types::{Layout, PeerId};
 
 use crate::layout::Layouts;
 use crate::layout::manager::{LayoutMsg, LayoutState};
@@ -33,7 +34,7 @@ impl LayoutState {
             version: version(known),
             replicas: known.replicas,
         });
-        if let Ok(frame) = wire::encode(&hint) {
+        if let Ok(frame) = hint.encode() {
             self.layouts.ports.transport.gossip(to, frame);
         }
     }
@@ -82,7 +83,7 @@ impl LayoutState {
     /// Sends a layout to its members, to newcomers, and to the members of the one
     /// `before`; reachable peers first.
     pub(super) fn spread(&self, layout: &Layout, before: Option<&Layout>) {
-        let Ok(frame) = wire::encode(&Request::LayoutLearn(layout.clone())) else {
+        let Ok(frame) = Request::LayoutLearn(layout.clone()).encode() else {
             return;
         };
         let (live, away): (Vec<PeerId>, Vec<PeerId>) = self.layouts.members.look(|table| {

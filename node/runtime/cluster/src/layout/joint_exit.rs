@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use shoal_messages::{Request, Response};
 use shoal_placement::FaultTolerance;
-use shoal_types::{Error, Layout, LayoutId, PeerId, Request, Response, Result};
+use shoal_types::{Error, Layout, LayoutId, PeerId, Result};
 
 use crate::common::fault_injection::InjectedBug;
 use crate::layout::Layouts;

@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use ractor::ActorRef;
+use shoal_messages::{Request, Response};
 use shoal_ports::Store;
-use shoal_types::{
-    Error, Layout, MeshId, PeerId, PeerInfo, PlacementRule, RegisterKind, RegisterSpan, Request, Response, Result,
-};
+use shoal_types::{Error, Layout, MeshId, PeerId, PeerInfo, PlacementRule, RegisterKind, RegisterSpan, Result};
 
 use crate::common::member_table::MemberTable;
 use crate::common::shutdown::StopReason;

@@ -150,7 +150,7 @@ impl<'a> PlannerInput<'a> {
     }
 
     fn fate(&self, member: &Member, entry: Option<&'a MemberEntry>) -> RemovalPlan<'a> {
-        let leaves = |info: &PeerInfo| info.leaves || info.is_guest();
+        let leaves = |info: &PeerInfo| info.leaves || info.is_guest;
         if member.id == self.me.id {
             return RemovalPlan { leaves: leaves(self.me), says: Some(self.me) };
         }
@@ -170,8 +170,7 @@ impl<'a> PlannerInput<'a> {
             let is_there = entry.is_live() && entry.health == Health::Alive;
             let info = entry.info.as_deref().filter(|_| is_there)?;
             let is_free = info.mesh.is_none_or(|mesh| mesh == self.layout.mesh) && !self.foreign.contains_key(&peer);
-            // A guest asks for 0 replicas, and so fits no layout.
-            let fits = info.replicas.is_none_or(|replicas| replicas == self.layout.replicas);
+            let fits = !info.is_guest && info.replicas.is_none_or(|replicas| replicas == self.layout.replicas);
             (!info.leaves && is_free && fits).then_some((info, entry.since + SETTLE))
         })
     }
@@ -210,6 +209,7 @@ mod tests {
             revision: 0,
             mesh: None,
             replicas: None,
+            is_guest: false,
         }
     }
 

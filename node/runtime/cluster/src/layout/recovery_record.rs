@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use ractor::call;
-use shoal_types::{Layout, LayoutId, PeerId, RecoveryRecord, RegisterEntry, Request, Result, Survivor, wire};
+use shoal_messages::Request;
+use shoal_types::{Layout, LayoutId, PeerId, RecoveryRecord, RegisterEntry, Result, Survivor};
 
 use crate::common::given_up;
 use crate::common::shutdown::StopReason;
@@ -94,7 +95,7 @@ impl Layouts {
     pub fn send_record(self: &Arc<Self>, to: PeerId) {
         let Some(record) = self.recovery_record().filter(|record| !record.layout.involves(to)) else { return };
         let request = Request::RecoveryLearn(Box::new(RecoveryRecord::clone(&record)));
-        let (layouts, Ok(frame)) = (self.clone(), wire::encode(&request)) else { return };
+        let (layouts, Ok(frame)) = (self.clone(), request.encode()) else { return };
         self.spawn("recovery record", async move {
             for _ in 0..SEND_TRIES {
                 // Not by `call`, which reaches no peer that was given up.

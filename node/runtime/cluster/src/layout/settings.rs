@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
+use shoal_messages::{Request, Response};
 use shoal_ports::Store;
-use shoal_types::{Error, Layout, MeshId, MeshSettings, PeerId, Request, Response, Result};
+use shoal_types::{Error, Layout, MeshId, MeshSettings, PeerId, Result};
 
 use crate::common::ServiceFuture;
 use crate::common::node::Node;

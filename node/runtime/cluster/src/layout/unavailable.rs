@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use shoal_types::{Layout, PeerId, Request, Response};
+use shoal_messages::{Request, Response};
+use shoal_types::{Layout, PeerId};
 
 use crate::common::lock;
 use crate::common::node::Node;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use shoal_membership::{Action, Identity};
-use shoal_types::{Gossip, Layout, PeerId};
+use shoal_messages::Gossip;
+use shoal_types::{Layout, PeerId};
 
 use crate::membership::members::MembersState;
 use crate::membership::role::is_outdated;

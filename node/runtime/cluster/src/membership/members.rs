@@ -7,7 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use shoal_membership::{Action, Identity, Swim, Timer};
-use shoal_types::{Gossip, Health, PeerId, PeerInfo, PeerMap, wire};
+use shoal_messages::Gossip;
+use shoal_types::{Health, PeerId, PeerInfo, PeerMap};
 
 use crate::common::cluster_map::ClusterMap;
 use crate::common::fault_injection::{InjectedBug, InjectedMemberBug};
@@ -275,7 +276,7 @@ impl MembersState {
         let is_news =
             known.is_none_or(|(known, health)| health == Health::Dead || known.incarnation < info.incarnation);
         // Guests that come and go would fill the book, and leave no room for members.
-        match info.is_guest() {
+        match info.is_guest {
             true => self.book.remove(peer),
             false => self.book.enter(peer, &identity.addresses),
         }
@@ -414,7 +415,7 @@ impl MembersState {
     }
 
     pub(super) fn gossip(&self, to: PeerId, gossip: &Gossip) {
-        match wire::encode(gossip) {
+        match gossip.encode() {
             Ok(frame) => self.membership.ports.transport.gossip(to, frame),
             Err(error) => tracing::error!(%error, "could not encode gossip"),
         }
@@ -459,7 +460,7 @@ impl MembersState {
                     if let Some(before) = self.book.get(identity.peer) {
                         self.refusals.moved(self.ticks, before, &identity.addresses);
                     }
-                    if self.met.get(&identity.peer).is_none_or(|met| !met.info.is_guest()) {
+                    if self.met.get(&identity.peer).is_none_or(|met| !met.info.is_guest) {
                         self.book.enter(identity.peer, &identity.addresses);
                     }
                 }
@@ -468,7 +469,7 @@ impl MembersState {
                     self.membership.ports.transport.forget(identity.peer);
                     self.link_down(identity.peer);
                     // A member may return at the same addresses. A guest that returns dials by itself.
-                    if self.met.get(&identity.peer).is_none_or(|met| !met.info.is_guest()) {
+                    if self.met.get(&identity.peer).is_none_or(|met| !met.info.is_guest) {
                         self.membership.ports.transport.learn(identity.peer, &identity.addresses);
                     } else {
                         // If the same process returns, its machine is overloaded or sleeps, and may stall again.
@@ -519,7 +520,7 @@ impl MembersState {
 
     /// Forgets a guest once the failure detector has.
     fn forget_if_former_guest(&mut self, peer: PeerId) {
-        if self.met.get(&peer).is_some_and(|met| !met.linked && met.info.is_guest()) && self.swim.get(peer).is_none() {
+        if self.met.get(&peer).is_some_and(|met| !met.linked && met.info.is_guest) && self.swim.get(peer).is_none() {
             self.met.swap_remove(&peer);
             self.leaving.remove(&peer);
         }

@@ -10,9 +10,10 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_membership::secrets::{is_known_by, learned, retired, rotated};
+use shoal_messages::{Request, Response};
 use shoal_ports::Store;
 use shoal_stored::{Kind, Stored};
-use shoal_types::{Error, PeerId, Request, Response, Result, SecretText, Secrets, wire};
+use shoal_types::{Error, PeerId, Result, SecretText, Secrets};
 
 use crate::common::ServiceFuture;
 use crate::common::background;
@@ -158,7 +159,7 @@ impl Membership {
     /// current one.
     async fn exchange_secrets(self: &Arc<Self>, peers: Vec<PeerId>) -> Vec<PeerId> {
         let ours = self.secrets.look(Clone::clone);
-        let Ok(frame) = wire::encode(&Request::SecretsLearn(ours.clone())) else {
+        let Ok(frame) = Request::SecretsLearn(ours.clone()).encode() else {
             return Vec::new();
         };
         let asked = stream::iter(peers).map(|peer| {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{FutureExt, join, select};
-use shoal_messages::{FlowClass, FlowKind};
+use shoal_messages::{FlowClass, FlowHeader};
 use shoal_ports::{Flow, FlowReader, FlowWriter, Reply};
 use shoal_relay::Envelope;
 use shoal_types::{Error, PeerId, Result, wire};
@@ -44,7 +44,7 @@ impl Forwarding {
     }
 
     fn admit(&self, to: PeerId, header: &[u8]) -> Result<OwnedSemaphorePermit> {
-        let room = match FlowKind::decode(header).map(|kind| kind.class()) {
+        let room = match FlowHeader::decode(header).map(|header| header.class()) {
             Ok(FlowClass::LongRequest) => &self.task_flows,
             // The two ends may run a later release than their relay.
             Ok(FlowClass::Data) | Err(_) => &self.data_flows,
@@ -100,7 +100,7 @@ impl Relays {
             };
             match opened.await {
                 Ok((_room, far)) => {
-                    near.writer.send(wire::encode(&Ok::<(), Error>(()))?).await?;
+                    near.writer.send(wire::named::encode(&Ok::<(), Error>(()))?).await?;
                     let (there, back) = join(pump(near.reader, far.writer), pump(far.reader, near.writer)).await;
                     there.and(back)
                 }
@@ -142,7 +142,8 @@ async fn pump(mut reader: Box<dyn FlowReader>, mut writer: Box<dyn FlowWriter>) 
 
 #[cfg(test)]
 mod tests {
-    use shoal_types::{ChunkId, FlowHeader};
+    use shoal_messages::FlowHeader;
+    use shoal_types::ChunkId;
 
     use super::*;
 
@@ -150,10 +151,10 @@ mod tests {
     fn calls_of_named_actors_leave_room_for_the_chunks_that_they_wait_for() {
         let forwarding = Forwarding::new(&Bounds::default());
         let to = PeerId::from_bytes([1; 32]);
-        let call = FlowKind::NamedActor.encode().unwrap();
+        let call = FlowHeader::NamedActor.encode().unwrap();
         let admitted: Vec<_> = std::iter::from_fn(|| forwarding.admit(to, &call).ok()).collect();
         assert_eq!(admitted.len(), FLOWS_MAX);
-        let read = wire::encode(&FlowHeader::ChunkGet { chunk: ChunkId::of(b"state"), range: None }).unwrap();
+        let read = FlowHeader::ChunkGet { chunk: ChunkId::of(b"state"), range: None }.encode().unwrap();
         assert!(forwarding.admit(to, &read).is_ok());
         assert!(forwarding.admit(to, b"a later kind").is_ok());
     }

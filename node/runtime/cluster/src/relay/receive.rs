@@ -51,7 +51,7 @@ impl Relays {
             return Some(Inbound::Call { from: self.origin(from, relay)?, request, reply });
         };
         if info.id == from && from != self.direct.local() && info.fits() {
-            reply.send(wire::encode(&self.own_info()).ok()?);
+            reply.send(wire::named::encode(&self.own_info()).ok()?);
             self.change(|routes, now| routes.greeted(info.into(), relay, search, now));
         }
         None

@@ -116,7 +116,7 @@ impl Relays {
         let (relays, hello) = (&self, &Envelope::Hello { info: Box::new(self.own_info()), search });
         let greet = |relay| async move {
             let answer = relays.call_through(relay, peer, &hello.wrap(&[]).ok()?, relays.call_limit).await.ok()?;
-            let info = wire::decode::<PeerInfo>(&answer).ok().filter(|info| info.id == peer && info.fits())?;
+            let info = wire::named::decode::<PeerInfo>(&answer).ok().filter(|info| info.id == peer && info.fits())?;
             Some((relay, Arc::new(info)))
         };
         let at_once = candidates.len().max(1);

@@ -3,7 +3,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::rpc;
-use shoal_types::{ChunkId, PeerId, Request, Response, Result};
+use shoal_messages::{Request, Response};
+use shoal_types::{ChunkId, PeerId, Result};
 
 use crate::chunks::Chunks;
 

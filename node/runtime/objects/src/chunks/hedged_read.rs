@@ -14,10 +14,9 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Either, pending, select, select_all};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::rpc::{first_frame, read_exactly};
+use shoal_messages::{FlowHeader, Request, Response};
 use shoal_ports::Flow;
-use shoal_types::{
-    ChunkId, Error, ErrorClass, FlowHeader, HashedChunk, PeerId, Request, Response, Result, SliceProof, wire,
-};
+use shoal_types::{ChunkId, Error, ErrorClass, HashedChunk, PeerId, Result, SliceProof};
 
 use crate::chunks::{CHUNK_BYTES_MAX, Chunks};
 
@@ -208,11 +207,11 @@ impl Chunks {
     ) -> Result<FetchedChunk> {
         let asked = self.ports.clock.now();
         let begin = async {
-            let header = wire::encode(&match range {
+            let header = match range {
                 None => FlowHeader::ChunkGet { chunk, range: None },
                 Some(range) => FlowHeader::ChunkSlice { chunk, range },
-            })?;
-            let Flow { writer, mut reader } = self.ports.transport.open(from, header).await?;
+            };
+            let Flow { writer, mut reader } = self.ports.transport.open(from, header.encode()?).await?;
             writer.finish().await?;
             let (proof, length) = match range {
                 None => (None, first_frame::<u32>(&mut reader, from).await?),

@@ -114,7 +114,7 @@ impl Chunks {
     }
 
     async fn acknowledge(&self, flow: Flow, answer: Result<()>) -> Result<()> {
-        let (Flow { mut writer, reader }, frame) = (flow, wire::encode(&answer)?);
+        let (Flow { mut writer, reader }, frame) = (flow, wire::named::encode(&answer)?);
         if answer.is_ok() {
             self.drain(reader).await;
             writer.send(frame).await?;

@@ -73,7 +73,7 @@ impl Chunks {
             Ok(Either::Left(Some(bytes))) => send_with_length(writer, bytes).await,
             Ok(Either::Left(None)) => send_error(writer, Error::ChunkLost { chunk }).await,
             Ok(Either::Right(range)) => {
-                writer.send(wire::encode(&Ok::<u32, Error>(range.end - range.start))?).await?;
+                writer.send(wire::named::encode(&Ok::<u32, Error>(range.end - range.start))?).await?;
                 self.send_pieces(chunk, range, writer).await
             }
             Err(error) => send_error(writer, error).await,
@@ -91,7 +91,7 @@ impl Chunks {
                 let range = proof.start..proof.end;
                 let slice =
                     charge_flow(&self.flow_memory(), range.end - range.start).map(move |charge| charge.attach(slice));
-                writer.send(wire::encode(&Ok::<_, Error>(proof))?).await?;
+                writer.send(wire::named::encode(&Ok::<_, Error>(proof))?).await?;
                 let Some(slice) = slice else { return self.send_pieces(chunk, range, writer).await };
                 send_frames(&mut writer, slice).await?;
                 writer.finish().await

@@ -6,10 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::try_join;
 use shoal_cluster::common::rpc::{self, first_frame};
+use shoal_messages::{FlowHeader, Request, Response};
 use shoal_ports::Flow;
-use shoal_types::{
-    ChunkId, Error, FlowHeader, HashedChunk, PeerId, ReplicationFactor, Request, Response, Result, wire,
-};
+use shoal_types::{ChunkId, Error, HashedChunk, PeerId, ReplicationFactor, Result, wire};
 
 use crate::chunks::{Chunks, TRIES};
 
@@ -113,11 +112,11 @@ impl Chunks {
         cause: TransferCause,
     ) -> Result<()> {
         let length = u32::try_from(bytes.len()).map_err(|_| Error::bug("a chunk of more than 4 GiB"))?;
-        let header = wire::encode(&match cause {
+        let header = match cause {
             TransferCause::Put => FlowHeader::ChunkPut { chunk, bytes: length, copies },
             TransferCause::Repair => FlowHeader::ChunkRepair { chunk, bytes: length, copies },
-        })?;
-        let Flow { mut writer, mut reader } = self.ports.transport.open(to, header).await?;
+        };
+        let Flow { mut writer, mut reader } = self.ports.transport.open(to, header.encode()?).await?;
         if matches!(cause, TransferCause::Repair) {
             // The receiver grants a slot before any bytes are sent.
             first_frame::<()>(&mut reader, to).await?;

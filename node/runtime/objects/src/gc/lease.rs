@@ -10,8 +10,9 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::timestamp::Timestamp;
 use shoal_cluster::common::{lock, rpc};
+use shoal_messages::{Request, Response};
 use shoal_ports::TaskHandle;
-use shoal_types::{ChunkId, Error, ErrorClass, LayoutId, PeerId, ReplicationFactor, Request, Response, Result};
+use shoal_types::{ChunkId, Error, ErrorClass, LayoutId, PeerId, ReplicationFactor, Result};
 
 use crate::gc::Gc;
 use crate::gc::guests::GUEST_GRACE;

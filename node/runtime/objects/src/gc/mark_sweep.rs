@@ -24,7 +24,8 @@ use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::rpc;
 use shoal_cluster::layout::stability;
-use shoal_types::{ChunkId, LayoutId, PeerId, ReferencesFrom, Request, Response, Result};
+use shoal_messages::{ReferencesFrom, Request, Response};
+use shoal_types::{ChunkId, LayoutId, PeerId, Result};
 
 use crate::gc::Gc;
 use crate::gc::references::short;

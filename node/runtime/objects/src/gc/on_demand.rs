@@ -19,10 +19,9 @@ use futures::future::{join_all, select};
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::{ServiceFuture, lock, rpc};
+use shoal_messages::{FlowHeader, ReferencesFrom, Request, Response};
 use shoal_ports::{Flow, FlowWriter};
-use shoal_types::{
-    ChunkId, DiskState, Error, FlowHeader, Garbage, PeerId, ReferencesFrom, Request, Response, Result, wire,
-};
+use shoal_types::{ChunkId, DiskState, Error, Garbage, PeerId, Result, wire};
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::gc::Gc;
@@ -131,7 +130,7 @@ impl Gc {
     /// Collects on behalf of another peer.
     pub async fn serve_collection(&self, is_dry_run: bool, mut writer: Box<dyn FlowWriter>) -> Result<()> {
         let garbage = self.collect_here(is_dry_run).await;
-        writer.send(wire::encode(&garbage)?).await?;
+        writer.send(wire::named::encode(&garbage)?).await?;
         writer.finish().await
     }
 
@@ -152,7 +151,7 @@ impl Gc {
         if member == self.me {
             return self.collect_here(is_dry_run).await;
         }
-        let open = self.ports.transport.open(member, wire::encode(&FlowHeader::CollectGarbage { is_dry_run })?);
+        let open = self.ports.transport.open(member, FlowHeader::CollectGarbage { is_dry_run }.encode()?);
         let Flow { writer, mut reader } =
             self.timeout("asking for a collection", self.config.timing.call, open).await?;
         writer.finish().await?;

@@ -13,11 +13,9 @@ use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::disks::DiskCall;
 use shoal_cluster::common::rpc;
 use shoal_cluster::layout::stability;
+use shoal_messages::{ReferencesFrom, Response};
 use shoal_ports::Store;
-use shoal_types::{
-    ChunkId, Error, LayoutId, NameValue, PeerId, ReferencesFrom, RegisterKind, RegisterPlace, RegisterSpan, Response,
-    Result,
-};
+use shoal_types::{ChunkId, Error, LayoutId, NameValue, PeerId, RegisterKind, RegisterPlace, RegisterSpan, Result};
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::gc::Gc;

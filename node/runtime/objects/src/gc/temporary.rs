@@ -12,9 +12,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::durability::Durability;
 use shoal_cluster::common::{ServiceFuture, lock, rpc};
-use shoal_types::{
-    ChunkId, ChunkRef, HashedChunk, Health, LayoutId, PeerId, ReferencesFrom, Request, Response, Result,
-};
+use shoal_messages::{ReferencesFrom, Request, Response};
+use shoal_types::{ChunkId, ChunkRef, HashedChunk, Health, LayoutId, PeerId, Result};
 
 use crate::chunks::temporary::{self, TemporaryChunk};
 use crate::gc::Gc;

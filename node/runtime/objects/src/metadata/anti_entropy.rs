@@ -24,10 +24,10 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::consensus::register_scan::{self, RegisterCursor};
 use shoal_cluster::layout::stability;
+use shoal_messages::{Request, Response};
 use shoal_register::merkle::leaf_of;
 use shoal_types::{
-    Ballot, Error, LayoutId, MerkleTree, PeerId, RegisterEntry, RegisterKey, RegisterKind, RegisterPlace, Request,
-    Response, Result,
+    Ballot, Error, LayoutId, MerkleTree, PeerId, RegisterEntry, RegisterKey, RegisterKind, RegisterPlace, Result,
 };
 
 use crate::metadata::Metadata;

@@ -10,8 +10,8 @@ use shoal_types::{
 };
 
 use crate::metadata::Metadata;
-use crate::metadata::listing::ScanDetail;
 use crate::metadata::names::NameRecord;
+use shoal_messages::ScanDetail;
 
 /// The fewest registers in a scan.
 const SCAN_MIN: usize = 16;

@@ -14,10 +14,11 @@ use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedMemberBug;
 use shoal_cluster::common::patience::Patience;
+use shoal_messages::{Request, Response, ScanDetail};
 use shoal_placement::Owners;
 use shoal_types::{
     Ballot, BucketName, Error, LayoutId, ObjectEntry, PeerId, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan,
-    Request, Response, Result, StoredObject,
+    Result, StoredObject,
 };
 
 use self::coverage::Coverage;
@@ -43,17 +44,6 @@ pub(crate) struct RegisterPage {
     pub(crate) entries: Vec<(RegisterKey, Option<Bytes>)>,
     /// Where the next one begins; `None` when this is the last.
     pub(crate) next: Option<RegisterPlace>,
-}
-
-/// How much of each value a scan needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ScanDetail {
-    Whole,
-    /// The [contents of small objects](shoal_types::Manifest::inline) may be missing.
-    WithoutContents,
-    /// [Abridged](shoal_types::NameValue::abridged) values are enough.
-    Abridged,
 }
 
 /// What all members are asked for.
@@ -228,17 +218,11 @@ impl Metadata {
         limit: u32,
     ) -> Result<Response> {
         let span = span.clone();
+        // Leaving the contents out costs more than it saves, unless they are sent.
+        let detail = if peer == self.me && detail == ScanDetail::WithoutContents { ScanDetail::Whole } else { detail };
         // A listing has one of these futures for each member. Pinned here, the call's state is stored only once.
-        let page = pin!(async {
-            let request = match detail {
-                ScanDetail::WithoutContents if peer != self.me => {
-                    return self.scan_without_contents(peer, layout, span, after, limit, call_limit).await;
-                }
-                ScanDetail::Abridged => Request::ListNames { layout, span, after, limit },
-                ScanDetail::Whole | ScanDetail::WithoutContents => Request::RegisterScan { layout, span, after, limit },
-            };
-            self.call_within(peer, request, call_limit).await
-        });
+        let page =
+            pin!(self.call_within(peer, Request::RegisterScan { layout, span, after, limit, detail }, call_limit));
         self.await_page(peer, page).await
     }
 

@@ -5,8 +5,9 @@ use bytes::Bytes;
 use futures::future::join_all;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::consensus::proposer::ProposalStart;
+use shoal_messages::{Request, Response};
 use shoal_register::Decision;
-use shoal_types::{AcceptReply, Ballot, PeerId, RegisterKey, RegisterOp, RegisterReply, Request, Response, Result};
+use shoal_types::{AcceptReply, Ballot, PeerId, RegisterKey, RegisterOp, RegisterReply, Result};
 
 use crate::metadata::Metadata;
 

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use shoal_cluster::common::cluster_map::ClusterMap;
+use shoal_messages::{Request, Response, ScanDetail};
 use shoal_types::{
     Ballot, BucketName, Layout, LayoutId, Manifest, ObjectName, PeerId, RegisterEntry, RegisterKey, RegisterPlace,
-    RegisterSpan, Request, Response, Result, wire,
+    RegisterSpan, Result, wire,
 };
 
 use crate::metadata::Metadata;
@@ -63,7 +64,13 @@ impl Metadata {
         after: Option<RegisterPlace>,
     ) -> Result<SalvagedRegisters> {
         let asked = survivors.everyone().into_iter().map(|peer| {
-            let request = Request::RegisterScan { layout: base, span: span.clone(), after: after.clone(), limit: PAGE };
+            let request = Request::RegisterScan {
+                layout: base,
+                span: span.clone(),
+                after: after.clone(),
+                limit: PAGE,
+                detail: ScanDetail::Whole,
+            };
             async move {
                 match self.call(peer, request).await? {
                     Response::Entries { entries, more } => Ok((peer, (entries, more))),

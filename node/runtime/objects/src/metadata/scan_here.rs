@@ -2,12 +2,10 @@
 
 use bytes::Bytes;
 use shoal_cluster::common::disks::DiskCall;
-use shoal_types::{
-    Error, LayoutId, NameValue, PeerId, RegisterEntry, RegisterPlace, RegisterSpan, Response, Result, wire,
-};
+use shoal_messages::{Response, ScanDetail};
+use shoal_types::{Error, LayoutId, NameValue, PeerId, RegisterEntry, RegisterPlace, RegisterSpan, Result, wire};
 
 use crate::metadata::Metadata;
-use crate::metadata::listing::ScanDetail;
 
 /// Entries of one page: a full page of S3, and the entry that tells whether more follow.
 pub(super) const ENTRIES_MAX: u32 = 1_001;
@@ -19,36 +17,12 @@ const ENTRY_BYTES: usize = 128;
 const BYTES_MAX: usize = wire::FRAME_BYTES_MAX / 2;
 
 impl Metadata {
-    /// A page of the registers here.
+    /// A page of the registers here, with the given detail of each value.
     ///
     /// # Errors
     /// [`Error::StaleLayout`] unless both peers have the same layout. Under another
     /// one, these registers may belong to other acceptors, or be from before a rejoin.
     pub async fn scan_here(
-        &self,
-        from: PeerId,
-        layout: LayoutId,
-        span: RegisterSpan,
-        after: Option<RegisterPlace>,
-        limit: u32,
-    ) -> Result<Response> {
-        self.page_here(ScanDetail::Whole, from, layout, span, after, limit).await
-    }
-
-    /// Like [`Metadata::scan_here`], with [abridged](NameValue::abridged) values.
-    pub async fn list_names_here(
-        &self,
-        from: PeerId,
-        layout: LayoutId,
-        span: RegisterSpan,
-        after: Option<RegisterPlace>,
-        limit: u32,
-    ) -> Result<Response> {
-        self.page_here(ScanDetail::Abridged, from, layout, span, after, limit).await
-    }
-
-    /// Like [`Metadata::scan_here`], with so much of each value.
-    pub async fn page_here(
         &self,
         detail: ScanDetail,
         from: PeerId,

@@ -9,9 +9,9 @@ use bytes::Bytes;
 use futures::future::join_all;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::cluster_map::ClusterMap;
+use shoal_messages::{Request, Response, ScanDetail};
 use shoal_types::{
-    BucketName, Error, ObjectName, PeerId, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan, Request, Response,
-    Result, StoredObject,
+    BucketName, Error, ObjectName, PeerId, RegisterKey, RegisterKind, RegisterPlace, RegisterSpan, Result, StoredObject,
 };
 
 use crate::metadata::Metadata;
@@ -156,10 +156,8 @@ impl Metadata {
             let ask = |peer: PeerId| {
                 let span = span.clone();
                 let after = after.cloned();
-                let request = match span.kind == RegisterKind::Object {
-                    true => Request::ListNames { layout, span, after, limit: PAGE },
-                    false => Request::RegisterScan { layout, span, after, limit: PAGE },
-                };
+                let detail = if span.kind == RegisterKind::Object { ScanDetail::Abridged } else { ScanDetail::Whole };
+                let request = Request::RegisterScan { layout, span, after, limit: PAGE, detail };
                 async move { (peer, self.await_page(peer, std::pin::pin!(self.call(peer, request))).await) }
             };
             let calls = Vec::from_iter(map.everyone().into_iter().map(ask));

@@ -28,10 +28,9 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::lock;
 use shoal_cluster::consensus::register_scan;
 use shoal_cluster::layout::stability;
+use shoal_messages::{Request, Response};
 use shoal_register::merkle::hash_of;
-use shoal_types::{
-    Ballot, Error, LayoutId, PeerId, RegisterEntry, RegisterKey, RegisterOp, RegisterReply, Request, Response, Result,
-};
+use shoal_types::{Ballot, Error, LayoutId, PeerId, RegisterEntry, RegisterKey, RegisterOp, RegisterReply, Result};
 
 use self::ages::TombstoneAges;
 use crate::metadata::Metadata;

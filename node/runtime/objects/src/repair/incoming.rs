@@ -27,7 +27,7 @@ impl Repair {
         };
         match begun.await {
             Ok(moving) => {
-                flow.writer.send(wire::encode(&Ok::<(), Error>(()))?).await?;
+                flow.writer.send(wire::named::encode(&Ok::<(), Error>(()))?).await?;
                 let received = self.chunks.receive_unbounded(from, chunk, length, copies, flow).await;
                 moving.rest(length.into()).await;
                 received

@@ -35,7 +35,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::merkle::MerkleTrees;
-use shoal_types::{ChunkId, Error, MerkleTree, PeerId, Request, Response, Result};
+use shoal_messages::{Request, Response};
+use shoal_types::{ChunkId, Error, MerkleTree, PeerId, Result};
 
 use crate::chunks::guard;
 use crate::repair::Repair;

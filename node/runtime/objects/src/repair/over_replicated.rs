@@ -17,7 +17,8 @@ use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::rpc;
 use shoal_cluster::layout::stability;
-use shoal_types::{ChunkId, PeerId, ReplicationFactor, Request, Response, Result};
+use shoal_messages::{Request, Response};
+use shoal_types::{ChunkId, PeerId, ReplicationFactor, Result};
 
 use crate::chunks::guard::with_copies;
 use crate::repair::Repair;

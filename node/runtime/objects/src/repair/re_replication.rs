@@ -10,7 +10,8 @@ use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::member_table::MemberEntry;
 use shoal_cluster::common::rpc;
 use shoal_cluster::layout::unavailable::UnavailableMembers;
-use shoal_types::{ChunkId, PeerId, ReplicationFactor, Request, Response, Result};
+use shoal_messages::{Request, Response};
+use shoal_types::{ChunkId, PeerId, ReplicationFactor, Result};
 
 use crate::chunks::guard;
 use crate::chunks::transfer::TransferCause;

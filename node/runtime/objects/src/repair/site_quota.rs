@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::lock;
-use shoal_types::{Request, Response};
+use shoal_messages::{Request, Response};
 
 use crate::repair::Repair;
 

@@ -11,7 +11,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, select};
 use shoal_actor::Activity;
 use shoal_cluster::common::lock;
-use shoal_messages::FlowKind;
+use shoal_messages::FlowHeader;
 use shoal_placement::roles;
 use shoal_ports::Flow;
 use shoal_types::{Caller, Error, ErrorClass, ErrorCode, PeerId, Result};
@@ -164,7 +164,7 @@ impl NamedActors {
             return self.host_request(asked.clone()).await;
         }
         let ask = pin!(async {
-            let open = self.ports.transport.open(host, FlowKind::NamedActor.encode()?);
+            let open = self.ports.transport.open(host, FlowHeader::NamedActor.encode()?);
             let Flow { mut writer, mut reader } =
                 self.timeout("reaching an actor", self.config.timing.call, open).await?;
             flow_messages::send(&mut writer, asked).await?;

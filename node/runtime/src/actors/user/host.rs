@@ -48,7 +48,7 @@ impl HostedActor {
 }
 
 impl UserActors {
-    /// Serves [`shoal_types::FlowHeader::ActorRun`].
+    /// Serves [`shoal_messages::FlowHeader::ActorRun`].
     pub(crate) async fn serve_actor(self: &Arc<Self>, flow: Flow) -> Result<()> {
         let Flow { mut writer, mut reader } = flow;
         let request = flow_messages::receive::<HostRequest>(&mut reader);
@@ -168,7 +168,7 @@ impl UserActors {
 async fn send_output(mut output: ByteStream, writer: &mut Box<dyn FlowWriter>) -> Result<()> {
     loop {
         let piece: Piece = output.next().await.transpose();
-        writer.send(wire::encode(&piece)?).await?;
+        writer.send(wire::named::encode(&piece)?).await?;
         if !matches!(piece, Ok(Some(_))) {
             return Ok(());
         }

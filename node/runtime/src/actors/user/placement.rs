@@ -10,8 +10,9 @@ use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use serde::de::DeserializeOwned;
 use shoal_cluster::common::rpc::{first_frame, send_frames};
+use shoal_messages::FlowHeader;
 use shoal_ports::{ByteStream, Flow};
-use shoal_types::{Error, ErrorCode, FlowHeader, PeerId, Result, wire};
+use shoal_types::{Error, ErrorCode, PeerId, Result};
 
 use super::host::Admission;
 use super::seats::Seat;
@@ -108,7 +109,7 @@ impl UserActors {
     ) -> Result<(Flow, T)> {
         const WHAT: &str = "a request about actors";
         let asked = pin!(self.timeout(WHAT, self.config.timing.call, async {
-            let mut flow = self.ports.transport.open(peer, wire::encode(&FlowHeader::ActorRun)?).await?;
+            let mut flow = self.ports.transport.open(peer, FlowHeader::ActorRun.encode()?).await?;
             flow_messages::send(&mut flow.writer, &request).await?;
             let reply = flow_messages::receive::<T>(&mut flow.reader).await?;
             Ok((flow, reply.ok_or_else(|| self.unexpected(WHAT))?))

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use shoal_types::{ClusterRecoveryStats, DiskState, Health, PeerCondition, PeerId, Request, Response, Result, wire};
+use shoal_messages::{Request, Response};
+use shoal_types::{ClusterRecoveryStats, DiskState, Health, PeerCondition, PeerId, Result};
 
 use crate::admin::fsck::ReplicationReport;
 use crate::admin::health::{Checkup, MemberCheck};
@@ -27,7 +28,7 @@ impl Services {
             let others = table.live().map(|(peer, _)| peer);
             others.chain([self.me]).filter(|peer| layout.involves(*peer)).collect()
         });
-        let frame = wire::encode(&Request::Condition)?;
+        let frame = Request::Condition.encode()?;
         let asked = stream::iter(live.clone()).map(|peer| self.clone().ask_condition(peer, frame.clone()));
         let in_time = self.ports.clock.sleep(ASKED_FOR);
         let answers: Vec<_> = asked.buffer_unordered(ASKED_AT_ONCE).take_until(in_time).collect().await;

@@ -9,8 +9,9 @@ use futures::future::{Either, select};
 use ractor::ActorRef;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use shoal_messages::FlowHeader;
 use shoal_ports::Flow;
-use shoal_types::{FlowHeader, InputPin, JobEvent, JobId, PeerId, Result, wire};
+use shoal_types::{InputPin, JobEvent, JobId, PeerId, Result};
 
 use crate::flow_messages;
 use crate::jobs::Jobs;
@@ -100,7 +101,7 @@ impl Jobs {
         if peer == self.me {
             return self.link_here(job, is_submitter);
         }
-        let open = self.ports.transport.open(peer, wire::encode(&FlowHeader::JobFollow { job, is_submitter })?);
+        let open = self.ports.transport.open(peer, FlowHeader::JobFollow { job, is_submitter }.encode()?);
         let flow = self.timeout("following a job", self.config.timing.call, open).await?;
         let ((note, notes), (reply, replies)) = (mpsc::unbounded::<CoordinatorNote>(), mpsc::unbounded());
         let jobs = self.clone();

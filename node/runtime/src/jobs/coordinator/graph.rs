@@ -1,7 +1,8 @@
 //! Finds a job's plan with its rows and times. Only the memory of its coordinator has them.
 
 use ractor::call;
-use shoal_types::{Error, JobGraph, JobId, Request, Response, Result};
+use shoal_messages::{Request, Response};
+use shoal_types::{Error, JobGraph, JobId, Result};
 
 use crate::jobs::Jobs;
 use crate::jobs::coordinator::CoordinatorMsg;

@@ -7,7 +7,7 @@ use futures::channel::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use futures::future::{Either, select};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use ractor::ActorRef;
-use shoal_messages::{OrdersHeader, TaskOrder};
+use shoal_messages::{FlowHeader, OrdersHeader, TaskOrder};
 use shoal_ports::Flow;
 use shoal_types::{Error, OutputId, PeerId, Result};
 
@@ -55,7 +55,8 @@ impl OrderFlow {
 
 impl Courier {
     async fn run(&mut self, jobs: &Jobs, header: OrdersHeader) -> Result<()> {
-        let (mut opening, mut unsent) = (jobs.ports.transport.open(self.peer, header.encode()?), Vec::new());
+        let (mut opening, mut unsent) =
+            (jobs.ports.transport.open(self.peer, FlowHeader::Orders(Box::new(header)).encode()?), Vec::new());
         let Flow { mut writer, reader } = loop {
             match select(&mut opening, self.orders.next()).await {
                 Either::Left((flow, _)) => break flow?,

@@ -2,8 +2,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_messages::Call;
-use shoal_types::{ErrorClass, InputPin, JobId, OutputId, PeerId, Request};
+use shoal_messages::Request;
+use shoal_types::{ErrorClass, InputPin, JobId, OutputId, PeerId};
 
 use crate::jobs::Jobs;
 
@@ -21,10 +21,9 @@ impl Jobs {
         pins.iter().for_each(|pin| held.entry(pin.holder).or_default().push(pin.output));
         self.drop_outputs_here(held.remove(&self.me).unwrap_or_default());
         for (peer, outputs) in held {
-            let (transport, within) = (self.ports.transport.clone(), self.config.timing.call);
+            let jobs = self.clone();
             self.spawn("drop outputs", async move {
-                let call = async { transport.call(peer, Call::DropOutputs { outputs }.encode()?, within).await };
-                if let Err(error) = call.await {
+                if let Err(error) = jobs.call(peer, Request::DropOutputs { outputs }).await {
                     tracing::debug!(%error, peer = %peer.short(), "a peer keeps outputs that were read");
                 }
             });

@@ -7,11 +7,9 @@ use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use shoal_cluster::common::rpc;
-use shoal_messages::TaskOrder;
+use shoal_messages::{FlowHeader, TaskOrder};
 use shoal_ports::Flow;
-use shoal_types::{
-    Error, FlowHeader, JobTerms, OutputId, PeerId, Result, StandbyNote, TaskReport, TaskSpec, TaskTerms, wire,
-};
+use shoal_types::{Error, JobTerms, OutputId, PeerId, Result, StandbyNote, TaskReport, TaskSpec, TaskTerms, wire};
 
 use super::order_flow::OrderFlow;
 use crate::jobs::Jobs;
@@ -92,7 +90,7 @@ impl Jobs {
         header: FlowHeader,
         mut stop: oneshot::Receiver<()>,
     ) -> Option<AttemptOutcome> {
-        let open = pin!(async { self.ports.transport.open(peer, wire::encode(&header)?).await });
+        let open = pin!(async { self.ports.transport.open(peer, header.encode()?).await });
         let Flow { writer, mut reader } = match select(open, &mut stop).await {
             Either::Left((Ok(flow), _)) => flow,
             Either::Left((Err(error), _)) => return Some(AttemptOutcome { result: Err(error), has_reached: false }),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use shoal_cluster::common::lock;
-use shoal_messages::{Call, Capability, Reply, release_of};
+use shoal_messages::{Capability, Request, Response, release_of};
 use shoal_types::{Error, ErrorClass, Fitness, PeerId, Shipment};
 
 use crate::capabilities::executors::Executor;
@@ -149,16 +149,9 @@ impl Jobs {
 
     /// Asks a peer, perhaps this one. A peer that is not reached is unfit with an error that may pass.
     pub(crate) async fn ask_shipment_fitness(self: &Arc<Self>, peer: PeerId, shipment: &Arc<Shipment>) -> Fitness {
-        if peer == self.me {
-            return self.shipment_fitness_here(shipment).await;
-        }
-        let reply = async {
-            let call = Call::ShipmentFitness { shipment: shipment.clone() }.encode()?;
-            Reply::decode(&self.ports.transport.call(peer, call, self.config.timing.call).await?)
-        };
-        match reply.await {
-            Ok(Reply::ShipmentFitness { fitness }) => fitness,
-            Ok(_) => Fitness::Unfit(Error::invalid("it does not understand the question", "upgrade it")),
+        match self.call(peer, Request::ShipmentFitness { shipment: shipment.clone() }).await {
+            Ok(Response::Fitness(fitness)) => fitness,
+            Ok(_) => Fitness::Unfit(self.unexpected("a question about a shipment")),
             Err(error) => Fitness::Unfit(error),
         }
     }

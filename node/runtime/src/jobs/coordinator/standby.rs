@@ -9,9 +9,9 @@ use futures::future::{join_all, select};
 use futures::{StreamExt, stream};
 use shoal_cluster::common::background;
 use shoal_cluster::common::lock;
-use shoal_messages::Capability;
+use shoal_messages::{Capability, Request};
 use shoal_placement::roles;
-use shoal_types::{JobId, JobStanding, JobWork, PeerId, Request, Result, StandbyNote};
+use shoal_types::{JobId, JobStanding, JobWork, PeerId, Result, StandbyNote};
 use tokio::sync::Notify;
 
 use crate::capabilities::executors::Executor;

@@ -5,11 +5,9 @@ use std::sync::Arc;
 use futures::future::join_all;
 use ractor::call;
 use shoal_cluster::common::member_table::MemberEntry;
-use shoal_messages::Capability;
+use shoal_messages::{Capability, FlowHeader, Request, Response};
 use shoal_ports::{Flow, FlowWriter};
-use shoal_types::{
-    Error, ErrorCode, Etag, FlowHeader, JobId, JobStanding, JobWork, PeerId, Request, Response, Result, Salvage, wire,
-};
+use shoal_types::{Error, ErrorCode, Etag, JobId, JobStanding, JobWork, PeerId, Result, Salvage};
 
 use crate::capabilities::executors::Executor;
 use crate::flow_messages;
@@ -158,7 +156,7 @@ impl Jobs {
         let JobProgress::Running { version, .. } = &record.progress else { return false };
         let can_go_on = |(peer, entry): (PeerId, &MemberEntry)| {
             peer != record.coordinator
-                && entry.info.as_ref().is_some_and(|info| info.version == *version && !info.is_guest())
+                && entry.info.as_ref().is_some_and(|info| info.version == *version && !info.is_guest)
         };
         record.is_durable
             && !self.capabilities.is_own_release(version)
@@ -267,7 +265,7 @@ impl Jobs {
         if peer == self.me {
             return self.salvage_here(peer, job, epoch, plan).await;
         }
-        let header = wire::encode(&FlowHeader::JobAdopt { job, epoch, plan })?;
+        let header = FlowHeader::JobAdopt { job, epoch, plan }.encode()?;
         let Flow { writer, mut reader } = self.ports.transport.open(peer, header).await?;
         writer.finish().await?;
         let answer = flow_messages::receive::<Result<Vec<Salvage>>>(&mut reader).await?;

@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use shoal_cluster::common::{lock, rpc};
+use shoal_messages::FlowHeader;
 use shoal_ports::{Flow, FlowWriter};
-use shoal_types::{Error, FlowHeader, FragmentId, PeerId, Result, TaskSpec, wire};
+use shoal_types::{Error, FragmentId, PeerId, Result, TaskSpec, wire};
 use tokio::sync::Mutex as Turns;
 
 use crate::jobs::Jobs;
@@ -110,7 +111,7 @@ enum FragmentReply {
 
 /// Tells a peer to fetch a fragment from `source`.
 pub(crate) async fn refer(mut writer: Box<dyn FlowWriter>, source: PeerId) -> Result<()> {
-    for frame in [wire::encode(&Ok::<_, Error>(REFERRAL))?, wire::encode(&Ok::<_, Error>(source))?] {
+    for frame in [wire::named::encode(&Ok::<_, Error>(REFERRAL))?, wire::named::encode(&Ok::<_, Error>(source))?] {
         writer.send(frame).await?;
     }
     writer.finish().await
@@ -135,7 +136,7 @@ impl Jobs {
     async fn ask_for_fragment(&self, peer: PeerId, spec: &TaskSpec) -> Result<FragmentReply> {
         let work = async {
             let header = FlowHeader::FragmentGet { job: spec.output.task.job, fragment: spec.fragment };
-            let Flow { writer, mut reader } = self.ports.transport.open(peer, wire::encode(&header)?).await?;
+            let Flow { writer, mut reader } = self.ports.transport.open(peer, header.encode()?).await?;
             writer.finish().await?;
             let bytes = match rpc::first_frame::<u32>(&mut reader, peer).await? {
                 REFERRAL => return rpc::first_frame(&mut reader, peer).await.map(FragmentReply::Referral),

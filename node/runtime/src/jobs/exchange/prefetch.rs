@@ -14,7 +14,7 @@ use futures::future::{Either, select};
 use futures::{FutureExt, TryStreamExt};
 use shoal_cluster::common::lock;
 use shoal_job::PrefetchOrder;
-use shoal_messages::{Call, OutputPartsHeader};
+use shoal_messages::{FlowHeader, Request};
 use shoal_ports::{FrameStream, OutputSelection};
 use shoal_types::{Error, JobId, OutputId, PeerId, Result, StageId};
 
@@ -120,10 +120,9 @@ impl Jobs {
             return self.prefetch_here(order);
         }
         let PrefetchOrder { peer, outputs, buckets, bucket_bytes } = order;
-        let (transport, within) = (self.ports.transport.clone(), self.config.timing.call);
+        let jobs = self.clone();
         self.spawn("order prefetch", async move {
-            let call = Call::Prefetch { outputs, buckets, bucket_bytes };
-            if let Err(error) = async { transport.call(peer, call.encode()?, within).await }.await {
+            if let Err(error) = jobs.call(peer, Request::Prefetch { outputs, buckets, bucket_bytes }).await {
                 tracing::debug!(%error, peer = %peer.short(), "a peer does not prefetch");
             }
         });
@@ -164,7 +163,7 @@ impl Jobs {
         let parts = Vec::from_iter(batch.iter().map(|((bucket, output), ..)| (*output, *bucket)));
         let mut outputs = Vec::from_iter(parts.iter().map(|(output, _)| *output)).into_iter();
         let Some(first) = outputs.next() else { return Ok(()) };
-        let reader = self.open_outputs(holder, OutputPartsHeader { parts }.encode()?).await?;
+        let reader = self.open_outputs(holder, FlowHeader::OutputParts { parts }.encode()?).await?;
         let mut frames = exchange::receive(reader, holder, first, outputs);
         for ((bucket, output), expected_bytes, place) in batch {
             let mut part = Vec::new();

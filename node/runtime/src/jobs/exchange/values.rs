@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::future::{join_all, select};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::rpc;
-use shoal_messages::{Capability, FlowKind, ValueRequest};
+use shoal_messages::{Capability, FlowHeader, ValueRequest};
 use shoal_ports::{ByteStream, Flow, FlowReader};
 use shoal_types::{Error, ErrorCode, PeerId, RequestId, Result, wire};
 
@@ -47,7 +47,7 @@ impl Jobs {
             return Err(Error::Unreachable { peer, why: "it is not alive".into() });
         }
         let ask = pin!(async {
-            let open = self.ports.transport.open(peer, FlowKind::Value.encode()?);
+            let open = self.ports.transport.open(peer, FlowHeader::Value.encode()?);
             let Flow { mut writer, mut reader } =
                 self.timeout("reaching a value", self.config.timing.call, open).await?;
             flow_messages::send(&mut writer, &request).await?;
@@ -61,7 +61,7 @@ impl Jobs {
         let request =
             self.timeout("a request for a value", self.config.timing.chunk, flow_messages::receive(&mut reader));
         let answer = self.answer_for_value(request.await?.ok_or(Error::Cancelled)?).await;
-        writer.send(wire::encode(&answer.as_ref().map(drop))?).await?;
+        writer.send(wire::named::encode(&answer.as_ref().map(drop))?).await?;
         if let Ok(mut pieces) = answer {
             while let Some(piece) = pieces.try_next().await? {
                 rpc::send_frames(&mut writer, piece).await?;

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use shoal_cluster::common::ServiceFuture;
+use shoal_messages::Request;
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_types::{Error, Etag, JobId, JobState, PeerId, Request, Result};
+use shoal_types::{Error, Etag, JobId, JobState, PeerId, Result};
 
 use crate::jobs::Jobs;
 use crate::jobs::record::stored_answer::ANSWERS;

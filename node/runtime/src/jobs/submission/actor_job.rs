@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use shoal_actor::JobEnd;
-use shoal_messages::{Call, Reply};
+use shoal_messages::{Request, Response};
 use shoal_types::{Caller, Error, ErrorClass, JobId, JobOptions, JobWork, Query, QuerySource, RequestId, Result};
 
 use crate::jobs::Jobs;
@@ -68,17 +68,17 @@ impl Jobs {
         }
     }
 
-    /// Answers [`Call::ActorJob`].
+    /// Answers [`Request::ActorJob`].
     pub(crate) async fn serve_actor_job(
         self: Arc<Self>,
         caller: Caller,
         source: QuerySource,
         title: String,
         options: JobOptions,
-    ) -> Result<Reply> {
+    ) -> Result<Response> {
         let work = JobWork::Source { source, query: Query::new(title) };
         let submitted = self.submit_by(Admission::ForActor, caller, work, options, Arc::default(), Vec::new());
-        Ok(Reply::QuerySource { job: submitted.await?.job })
+        Ok(Response::Job(submitted.await?.job))
     }
 
     async fn submit_actor_job(self: &Arc<Self>, caller: &Caller, work: &JobWork, request: RequestId) -> Result<JobId> {
@@ -88,13 +88,12 @@ impl Jobs {
         let caller = caller.clone();
         match work {
             JobWork::Source { source, query } if !self.capabilities.has_engine() => {
-                let (front_end, title) = (source.front_end.clone(), query.sql.chars().take(200).collect());
-                let source = String::from_utf8_lossy(&source.bytes).into_owned();
+                let (source, title) = (source.clone(), query.sql.chars().take(200).collect());
                 let without_engine = Error::invalid(
                     "no live peer of this release has the query engine",
                     "add a peer of the same release with: shoal up --invite",
                 );
-                self.call_engine(Call::ActorJob { caller, front_end, source, title, options }, without_engine).await
+                self.call_engine(Request::ActorJob { caller, source, title, options }, without_engine).await
             }
             _ => {
                 let submitted =

@@ -8,10 +8,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
-use shoal_messages::TASK_ANSWER_MARK;
+use shoal_messages::{Request, Response, TASK_ANSWER_MARK};
 use shoal_types::{
     Error, ErrorClass, JobDetails, JobGraph, JobId, JobStanding, JobState, JobSummary, JobWait, KeyLabel, PeerId,
-    ProgramReport, Request, Response, Result,
+    ProgramReport, Result,
 };
 
 use crate::jobs::Jobs;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_messages::{Call, Capability, Reply};
+use shoal_messages::{Capability, Request, Response};
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_types::{Caller, Error, JobId, JobOptions, JobState, JobWork, ObjectEntry, Query, Result};
 
@@ -52,7 +52,7 @@ impl Jobs {
                     "the pipeline reads a SQL query, and no live peer of this release has the query engine",
                     "add a peer of the same release with: shoal up --invite; or read files with Sources::csv or Sources::json",
                 );
-                self.call_engine(Call::QuerySource { owner: owner.id, sql, options }, without_engine).await
+                self.call_engine(Request::QuerySource { owner: owner.id, sql, options }, without_engine).await
             }
             JobWork::Source { source, .. } if owner.rust.is_some() && matches!(owner.caller, Caller::Owner) => {
                 let sql = String::from_utf8_lossy(&source.bytes).into_owned();
@@ -67,7 +67,7 @@ impl Jobs {
     }
 
     /// Tries the peers with the engine in turn. The request id makes all tries one job.
-    pub(super) async fn call_engine(&self, call: Call, without_engine: Error) -> Result<JobId> {
+    pub(super) async fn call_engine(&self, request: Request, without_engine: Error) -> Result<JobId> {
         let engines = || self.capabilities.peers_with(&Capability::engine());
         let deadline = self.ports.clock.now() + ENGINE_WAIT;
         while engines().is_empty() && self.ports.clock.now() < deadline {
@@ -75,9 +75,8 @@ impl Jobs {
         }
         let mut failure = without_engine;
         for peer in engines().into_keys() {
-            let reply = self.ports.transport.call(peer, call.encode()?, self.config.timing.call).await;
-            match reply.and_then(|frame| Reply::decode(&frame)) {
-                Ok(Reply::QuerySource { job }) => return Ok(job),
+            match self.call(peer, request.clone()).await {
+                Ok(Response::Job(job)) => return Ok(job),
                 Ok(_) => {}
                 Err(error) => failure = error,
             }
@@ -85,14 +84,14 @@ impl Jobs {
         Err(failure)
     }
 
-    /// Answers [`Call::QuerySource`].
+    /// Answers [`Request::QuerySource`].
     pub(crate) async fn serve_query_source(
         self: Arc<Self>,
         owner: JobId,
         sql: String,
         options: JobOptions,
-    ) -> Result<Reply> {
-        Ok(Reply::QuerySource { job: self.start_query_source(owner, sql, options).await? })
+    ) -> Result<Response> {
+        Ok(Response::Job(self.start_query_source(owner, sql, options).await?))
     }
 
     /// Starts the statement here. This peer also deletes the rows, since the program may exit with its job.

@@ -125,7 +125,7 @@ impl Jobs {
     pub(crate) fn has_seen_stock_member(&self) -> bool {
         let is_known = self.members.look(|table| {
             let mut infos = table.entries.values().filter_map(|entry| entry.info.as_ref());
-            infos.any(|info| !info.is_guest() && release_of(&info.version) == info.version)
+            infos.any(|info| !info.is_guest && release_of(&info.version) == info.version)
         });
         self.own_shipment.get().is_some_and(|own| own.has_seen_stock_member.fetch_or(is_known, Relaxed) || is_known)
     }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::lock;
-use shoal_types::{JobId, JobSummary, KeyLabel, Request, Response, Result};
+use shoal_messages::{Request, Response};
+use shoal_types::{JobId, JobSummary, KeyLabel, Result};
 
 use crate::jobs::Jobs;
 use crate::jobs::submission::lookup::no_such_job;

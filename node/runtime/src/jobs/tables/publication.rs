@@ -14,8 +14,8 @@ use futures::channel::oneshot;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_cluster::common::ServiceFuture;
+use shoal_messages::ScanDetail;
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_objects::metadata::listing::ScanDetail;
 use shoal_stored::{Kind, Stored};
 use shoal_types::{
     BucketName, Error, ErrorClass, ErrorCode, Etag, JobId, ListPage, ListQuery, Manifest, ObjectEntry, ObjectName,

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
-use shoal_objects::metadata::listing::ScanDetail;
+use shoal_messages::ScanDetail;
 use shoal_ports::{BoxFuture, FilePage, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{Caller, Error, JobId, Manifest, ObjectEntry, Result};
 

@@ -189,7 +189,7 @@ impl TaskIo for WorkerIo {
 }
 
 impl Jobs {
-    /// Answers [`shoal_types::Request::Fitness`].
+    /// Answers [`shoal_messages::Request::Fitness`].
     pub(crate) async fn fitness_here(self: &Arc<Self>, needs: ProgramNeeds) -> Fitness {
         match self.ports.compute.programs() {
             Some(programs) => programs.fitness(needs, Arc::new(WorkerIo::new(self.clone()))).await,

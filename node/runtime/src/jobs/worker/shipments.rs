@@ -56,7 +56,7 @@ impl Jobs {
         self.hosted_shipments.host.get_or_init(|| host);
     }
 
-    /// Answers [`shoal_messages::Call::ShipmentFitness`].
+    /// Answers [`shoal_messages::Request::ShipmentFitness`].
     pub(crate) async fn shipment_fitness_here(self: &Arc<Self>, shipment: &Arc<Shipment>) -> Fitness {
         let Some(host) = self.hosted_shipments.host.get() else {
             return Fitness::Unfit(match self.ports.compute.runs_programs() {

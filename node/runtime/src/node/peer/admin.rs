@@ -5,11 +5,10 @@ use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt};
 use shoal_cluster::common::gauge::Gauge;
 use shoal_cluster::common::meters::Meters;
-use shoal_messages::PeerMetrics;
+use shoal_messages::{PeerMetrics, Request};
 use shoal_objects::repair::scrub::on_demand::ScrubUpdate;
 use shoal_types::{
-    ClusterRecoveryStats, Error, MeshSettings, PeerCondition, PeerId, RecoveryStats, Request, Result, RoleChange,
-    Status,
+    ClusterRecoveryStats, Error, MeshSettings, PeerCondition, PeerId, RecoveryStats, Result, RoleChange, Status,
 };
 
 use super::Peer;

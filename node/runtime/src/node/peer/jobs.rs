@@ -6,12 +6,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::join_all;
 use futures::stream::BoxStream;
-use shoal_messages::HostPlatform;
+use shoal_messages::{HostPlatform, Request, Response};
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{ComputeRequest, DescriptionDetail, SourceDescription};
 use shoal_types::{
     Error, JobDetails, JobGraph, JobId, JobOptions, JobSummary, JobTerms, JobWork, KeyLabel, KeyName, ObjectName,
-    PeerId, ProgramLog, ProgramReport, Query, QuerySource, Request, RequestId, Response, Result,
+    PeerId, ProgramLog, ProgramReport, Query, QuerySource, RequestId, Result,
 };
 
 use super::Peer;

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use shoal_cluster::common::lock;
 use shoal_cluster::common::rpc::read_end;
+use shoal_messages::FlowHeader;
 use shoal_placement::roles;
 use shoal_ports::Flow;
-use shoal_types::{FlowHeader, PeerId, Result, ResultKey, wire};
+use shoal_types::{PeerId, Result, ResultKey};
 
 use super::KeptAnswers;
 use super::cache::{KeeperReply, KeeperRequest};
@@ -56,7 +57,7 @@ impl KeptAnswers {
         }
         let limit = if matches!(request, KeeperRequest::Find) { FIND_TIME_MAX } else { self.config.timing.call };
         let asking = async {
-            let header = wire::encode(&FlowHeader::KeptAnswer(key))?;
+            let header = FlowHeader::KeptAnswer(key).encode()?;
             let Flow { mut writer, mut reader } = self.ports.transport.open(keeper, header).await?;
             flow_messages::send(&mut writer, &request).await?;
             writer.finish().await?;

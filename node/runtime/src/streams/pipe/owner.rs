@@ -6,7 +6,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::{join_all, select};
-use shoal_types::{Error, LiveDefinition, ObjectName, PeerId, Request, Result};
+use shoal_messages::Request;
+use shoal_types::{Error, LiveDefinition, ObjectName, PeerId, Result};
 
 use crate::streams::Streams;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::select;
 use futures::{FutureExt, StreamExt, stream};
-use shoal_messages::{Call, Reply};
+use shoal_messages::{Request, Response};
 use shoal_types::{PeerId, Result};
 
 use super::estimate::{Company, Sample};
@@ -124,8 +124,8 @@ impl Node {
     async fn sample_clock(&self, peer: PeerId) -> Result<Sample> {
         self.require_not_given_up(peer)?;
         let asked = self.ports.clock.now();
-        let answer = self.ports.transport.call(peer, Call::Time.encode()?, self.config.timing.call).await?;
-        let Reply::Time { machine_ms, agreed_ms } = Reply::decode(&answer)? else {
+        let answer = self.ports.transport.call(peer, Request::Time.encode()?, self.config.timing.call).await?;
+        let Response::Time { machine_ms, agreed_ms } = Response::decode(&answer)? else {
             return Err(self.unexpected("a request for the time"));
         };
         Ok(Sample { asked, answered: self.ports.clock.now(), machine_ms, agreed_ms })

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use shoal_messages::{Call, PromiseHistory, PromiseMark, Reply};
+use shoal_messages::{PromiseHistory, PromiseMark, Request, Response};
 use shoal_types::{PeerId, Result};
 
 use super::WITNESSES;
@@ -27,7 +27,7 @@ struct Testimony<'a> {
 }
 
 impl Consensus {
-    /// Answers [`Call::Witness`].
+    /// Answers [`Request::Witness`].
     pub fn witness(
         &self,
         from: PeerId,
@@ -35,7 +35,7 @@ impl Consensus {
         mut alive: Vec<PeerId>,
         seen: Option<PromiseMark>,
         uptime_ms: u64,
-    ) -> Reply {
+    ) -> Response {
         alive.truncate(WITNESSES);
         self.members.look(|table| alive.retain(|peer| table.entries.get(peer).is_some_and(|entry| !entry.is_gone())));
         // A former member may remember what a restore of all others has undone.
@@ -46,7 +46,7 @@ impl Consensus {
             link.agrees.store(true, Relaxed);
         }
         let history = lock(&self.witnesses.note).history.clone();
-        Reply::Witness { seen: self.mark_of(from), alive, history, uptime_ms: self.uptime_ms() }
+        Response::Witness { seen: self.mark_of(from), alive, history, uptime_ms: self.uptime_ms() }
     }
 
     /// Compares histories with a peer, and fails unless they agree. Returns those of `witnesses` that live.
@@ -57,9 +57,10 @@ impl Consensus {
         let known = self.mark_of(peer);
         let history = lock(&self.witnesses.note).history.clone();
         let reported = history.last();
-        let call = Call::Witness { history, witnesses: witnesses.to_vec(), seen: known, uptime_ms: self.uptime_ms() };
+        let call =
+            Request::Witness { history, witnesses: witnesses.to_vec(), seen: known, uptime_ms: self.uptime_ms() };
         let reply = self.ports.transport.call(peer, call.encode()?, self.config.timing.call).await?;
-        let Reply::Witness { seen, alive, history, uptime_ms } = Reply::decode(&reply)? else {
+        let Response::Witness { seen, alive, history, uptime_ms } = Response::decode(&reply)? else {
             return Err(self.unexpected("a comparison of histories"));
         };
         if !self.compare(peer, known, &Testimony { history: &history, seen, uptime_ms }) {

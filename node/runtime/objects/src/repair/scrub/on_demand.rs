@@ -14,8 +14,9 @@ use std::time::Duration;
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt};
 use shoal_cluster::common::rpc::send_error;
+use shoal_messages::FlowHeader;
 use shoal_ports::{Flow, FlowReader, FlowWriter};
-use shoal_types::{ChunkId, Error, FlowHeader, LastScrub, PeerId, Result, ScrubProgress, wire};
+use shoal_types::{ChunkId, Error, LastScrub, PeerId, Result, ScrubProgress, wire};
 
 use crate::repair::Repair;
 
@@ -76,11 +77,11 @@ impl Repair {
             if is_over(&update) {
                 // A peer that learns that it is over may start the next one.
                 drop(pass);
-                writer.send(wire::encode(&update)?).await?;
+                writer.send(wire::named::encode(&update)?).await?;
                 return writer.finish().await;
             }
             // The asking peer has gone: the scrub ends.
-            writer.send(wire::encode(&update)?).await?;
+            writer.send(wire::named::encode(&update)?).await?;
         }
     }
 }
@@ -100,7 +101,7 @@ impl ScrubSource {
         if peer == repair.me {
             return ScrubPass::begin(repair, rate).map(Self::Here);
         }
-        let header = wire::encode(&FlowHeader::Scrub { bytes_per_second: rate })?;
+        let header = FlowHeader::Scrub { bytes_per_second: rate }.encode()?;
         let open = repair.ports.transport.open(peer, header);
         let Flow { writer, reader } = repair.timeout("asking for a scrub", repair.config.timing.call, open).await?;
         writer.finish().await?;
@@ -112,7 +113,7 @@ impl ScrubSource {
             Self::Here(pass) => pass.step().await,
             Self::There { repair, peer, reader } => {
                 match repair.timeout("a word of a scrub", SILENT_FOR, reader.next()).await? {
-                    Some(frame) => wire::decode::<Result<ScrubProgress>>(&frame)?,
+                    Some(frame) => wire::named::decode::<Result<ScrubProgress>>(&frame)?,
                     None => Err(Error::Unreachable { peer: *peer, why: "it ended a scrub without a word".into() }),
                 }
             }
