@@ -155,3 +155,27 @@ fn a_purge_names_the_table_that_has_its_history_since_a_swap() {
     assert_eq!(files_with_email(mesh.dir.path()), [""; 0].map(PathBuf::from));
     assert_eq!(sql(peer, &[], "FROM archive.a"), "email\nbo@b.org\n");
 }
+
+#[test]
+fn a_purge_follows_a_chain_of_swaps_into_the_trash() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let swap = |one: &str, other: &str| {
+        format!(
+            "BEGIN; ALTER TABLE crm.{one} RENAME TO t; ALTER TABLE crm.{other} RENAME TO {one};
+             ALTER TABLE crm.t RENAME TO {other}; COMMIT;"
+        )
+    };
+    let tables = format!(
+        "CREATE TABLE crm.a AS SELECT '{EMAIL}' AS email; CREATE TABLE crm.b (x INT); CREATE TABLE crm.people (x INT);"
+    );
+    let drops = "DROP TABLE crm.b PURGE; DROP TABLE crm.a; DELETE FROM crm.people";
+    sql(peer, &[], &[&tables, &swap("a", "b"), &swap("b", "people"), drops].concat());
+    assert!(peer.fails(1, &["sql", "VACUUM crm.people PURGE"]).contains("say DROP TABLE crm.a PURGE"));
+
+    sql(peer, &[], "DROP TABLE crm.a PURGE");
+    for command in recipe() {
+        peer.ok(&command);
+    }
+    assert_eq!(files_with_email(mesh.dir.path()), [""; 0].map(PathBuf::from));
+}

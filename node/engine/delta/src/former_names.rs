@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use shoal_ports::StoredFile;
+use shoal_ports::{StoredFile, TableStore};
 use shoal_types::Result;
 
 use crate::log::{LOG_FOLDER, LogListing, VersionEntry};
 use crate::rename::RENAME_OPERATION;
-use crate::{DeltaLog, Transaction};
+use crate::{DeltaLog, DroppedTable, Transaction};
 
 /// The file of the log with the records of deleted entries. Other engines ignore it, like the next.
 const FORMER_NAMES_FILE: &str = "_shoal_former_names";
@@ -47,6 +47,13 @@ impl Transaction {
     /// Records where the rows of this commit come from.
     pub fn record_former_names(&mut self, names: &BTreeSet<FormerName>) {
         self.parameters.insert(PARAMETER.into(), json!(names).to_string());
+    }
+}
+
+impl DroppedTable {
+    /// See [`DeltaLog::history_mark`].
+    pub async fn history_mark(&self) -> Result<Option<String>> {
+        read_mark(self.entry.store(), &self.entry.name_for(&format!("{LOG_FOLDER}/{HISTORY_MARK_FILE}"))).await
     }
 }
 
@@ -85,8 +92,7 @@ impl DeltaLog {
 
     /// Returns the mark of a log that has versions of a renamed table.
     pub async fn history_mark(&self) -> Result<Option<String>> {
-        let Some(file) = self.store.find(&self.log_file(HISTORY_MARK_FILE)).await? else { return Ok(None) };
-        Ok(Some(String::from_utf8_lossy(&self.store.read(&file).await?).into_owned()))
+        read_mark(&*self.store, &self.log_file(HISTORY_MARK_FILE)).await
     }
 
     /// The file of the mark in a listing of the log.
@@ -108,6 +114,11 @@ impl DeltaLog {
     fn log_file(&self, name: &str) -> String {
         self.name_of(&format!("{LOG_FOLDER}/{name}"))
     }
+}
+
+async fn read_mark(store: &dyn TableStore, name: &str) -> Result<Option<String>> {
+    let Some(file) = store.find(name).await? else { return Ok(None) };
+    Ok(Some(String::from_utf8_lossy(&store.read(&file).await?).into_owned()))
 }
 
 fn recorded_names(entry: &VersionEntry) -> Vec<FormerName> {

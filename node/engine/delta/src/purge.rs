@@ -31,10 +31,19 @@ impl DeltaLog {
         let names = self.former_names().await?;
         for FormerName { folder, leftover } in &names {
             let former = Self::new(self.store.clone(), folder);
-            if let Leftover::Dropped(id) = leftover {
-                former.purge_drop(id).await?;
-            }
-            former.purge_deleted_files().await?;
+            let purge = async {
+                if let Leftover::Dropped(id) = leftover {
+                    former.purge_drop(id).await?;
+                }
+                former.purge_deleted_files().await
+            };
+            purge.await.map_err(|error| match error {
+                Error::Forbidden { .. } => Error::forbidden(
+                    format!("'{}' was '{folder}', where earlier versions of it may remain: {error}", self.folder()),
+                    "have an admin say VACUUM … PURGE for this table once",
+                ),
+                error => error,
+            })?;
         }
         Ok(names)
     }

@@ -24,6 +24,7 @@ impl DeltaLog {
         let stored = self.store.list(self.folder(), None).await?;
         let is_data = |path: &str| mentioned.contains_key(path) || is_change_data(path);
         files.extend(self.without_nested(&stored).into_iter().filter(|file| is_data(self.path_of(file))).cloned());
+        files.extend(self.history_mark_in(&whole).cloned());
         let copy = |at: usize| self.store.copy(&files[at], &kept.name_for(self.path_of(&files[at])));
         stream::iter(0..files.len()).map(copy).buffered(CONCURRENT_CALLS).try_collect::<()>().await?;
 

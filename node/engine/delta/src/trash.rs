@@ -241,6 +241,10 @@ impl TrashEntry {
         self.id == other.id
     }
 
+    pub(crate) fn store(&self) -> &dyn TableStore {
+        &*self.trash.store
+    }
+
     pub(crate) fn is_of_drop(&self, id: &str) -> bool {
         self.id.ends_with(&short_hash(id))
     }

@@ -1,10 +1,11 @@
 //! `VACUUM`: removes the files that no recent version of a table uses, and those of failed writes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::array::{Int64Array, StringArray};
 use shoal_arrow::wall_clock;
-use shoal_delta::{FormerName, Isolation, Leftover, Transaction};
+use shoal_delta::{FormerName, Isolation, Leftover, Transaction, Trash};
 use shoal_ports::StoredFile;
 use shoal_sql::TableName;
 use shoal_types::{Error, ErrorCode, JobPlan, Result};
@@ -13,7 +14,7 @@ use uuid::Uuid;
 use super::request::{StatementRequest, batch};
 use super::undrop::delete_expired;
 use crate::catalog::scratch::scratch_root;
-use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
+use crate::catalog::{CatalogEntry, CatalogTable};
 
 pub(super) async fn plan(
     request: &StatementRequest<'_>,
@@ -75,37 +76,62 @@ pub(super) async fn purge(request: &StatementRequest<'_>) -> Result<JobPlan> {
     // Transactions have written statistics to their hidden folders.
     let scratch = scratch_root(log.folder(), &request.catalog.planning.caller());
     request.catalog.store()?.purge(&scratch, |_| true).await?;
-    for FormerName { folder, leftover } in &former_names {
-        if let Leftover::History(mark) = leftover
-            && let Some(holder) = find_history(request.catalog, folder, mark).await?
-        {
-            return Err(Error::invalid(
-                format!(
-                    "{} is purged, but a rename has left its earlier versions in the history of {holder}",
-                    request.name
-                ),
-                format!("say VACUUM {} PURGE too, which ends time travel in that table", holder.as_sql()),
-            ));
-        }
+    check_other_histories(request, &former_names).await?;
+    // A key does not see the tables of other buckets, so a later purge must look again.
+    let has_history = former_names.iter().any(|name| matches!(name.leftover, Leftover::History(_)));
+    if !has_history || request.catalog.planning.caller().has_all_buckets() {
+        log.forget_former_names().await?;
     }
-    log.forget_former_names().await?;
     list_files(request, &files)
 }
 
-/// Returns the table whose history has this mark. It was in `folder`, and may have been renamed since.
-async fn find_history(catalog: &Catalog<'_>, folder: &str, mark: &str) -> Result<Option<TableName>> {
-    let mut candidates = vec![folder.to_owned()];
+/// Fails if a swap has left earlier versions in the history of another table. That may have been renamed or dropped.
+async fn check_other_histories(request: &StatementRequest<'_>, former_names: &BTreeSet<FormerName>) -> Result<()> {
+    let (mut marks, mut folders, catalog) = (BTreeSet::new(), BTreeSet::new(), request.catalog);
+    for FormerName { folder, leftover } in former_names {
+        if let Leftover::History(mark) = leftover {
+            marks.insert(mark.clone());
+            folders.insert(folder.clone());
+        }
+    }
+    if marks.is_empty() {
+        return Ok(());
+    }
+    let mut dropped = Vec::new();
+    for folder in &folders {
+        dropped.extend(catalog.stored_log(folder)?.dropped_tables().await?);
+    }
     for schema in catalog.folders("").await? {
         let tables = catalog.entries_in(&schema).await?.into_iter();
         let tables = tables.filter(|(_, entry)| matches!(entry, CatalogEntry::Table(_)));
-        candidates.extend(tables.map(|(name, _)| format!("{schema}/{name}")));
+        folders.extend(tables.map(|(name, _)| format!("{schema}/{name}")));
+        dropped.extend(Trash::new(Arc::clone(catalog.store()?), &schema).tables().await?);
     }
-    for candidate in candidates {
-        if catalog.stored_log(&candidate)?.history_mark().await?.as_deref() == Some(mark) {
-            return Ok(Some(TableName::of_folder(&candidate)));
+    let refuse = |holder: String, hint: String| {
+        Err(Error::invalid(
+            format!("{} is purged, but a rename has left earlier versions of it in {holder}", request.name),
+            hint,
+        ))
+    };
+    for folder in &folders {
+        if catalog.stored_log(folder)?.history_mark().await?.is_some_and(|mark| marks.contains(&mark)) {
+            let name = TableName::of_folder(folder);
+            let hint = format!("say VACUUM {} PURGE too, which ends time travel in that table", name.as_sql());
+            return refuse(format!("the history of {name}"), hint);
         }
     }
-    Ok(None)
+    for table in &dropped {
+        if table.history_mark().await?.is_some_and(|mark| marks.contains(&mark)) {
+            let name = TableName::of_folder(&table.folder);
+            let remedy = match catalog.entry(&table.folder).await? {
+                Some(_) => format!("rename the present {name} for a moment, and say"),
+                None => "say".into(),
+            };
+            let hint = format!("{remedy} DROP TABLE {} PURGE, which ends UNDROP for that name", name.as_sql());
+            return refuse(format!("the dropped table {name}"), hint);
+        }
+    }
+    Ok(())
 }
 
 fn list_files(request: &StatementRequest<'_>, files: &[StoredFile]) -> Result<JobPlan> {

@@ -418,10 +418,11 @@ impl<'a> Committer<'a> {
     /// Returns the former names of a stored table that is renamed by a copy. `old` is what becomes of its `folder`.
     async fn former_names(&self, folder: &str, old: &NameChange) -> Result<BTreeSet<FormerName>> {
         let (log, id) = (self.catalog.stored_log(folder)?, self.id_at(folder));
-        let (mut names, leftover) = match old.now {
-            Some((StoredKind::Table, _)) => (BTreeSet::new(), Leftover::History(log.mark_history(&id).await?)),
-            _ => (log.former_names().await?, Leftover::Dropped(id)),
+        let leftover = match old.now {
+            Some((StoredKind::Table, _)) => Leftover::History(log.mark_history(&id).await?),
+            _ => Leftover::Dropped(id),
         };
+        let mut names = log.former_names().await?;
         names.insert(FormerName { folder: folder.to_owned(), leftover });
         Ok(names)
     }
