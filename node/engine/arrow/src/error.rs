@@ -33,6 +33,9 @@ pub fn planning_error(error: DataFusionError) -> Error {
 
 /// Converts an error raised while a task ran. `object` names the task's input, for data errors.
 pub fn execution_error(error: DataFusionError, object: &str) -> Error {
+    if let Some(RefusedInput(refusal)) = find_cause(&error) {
+        return refusal.clone().reworded(format!("{object}: {refusal}"));
+    }
     if let Some(error) = find_mesh_error(&error) {
         return error;
     }
@@ -62,15 +65,24 @@ pub fn execution_error(error: DataFusionError, object: &str) -> Error {
     }
 }
 
+/// A refusal by a reader that does not know the name of its file. [`execution_error`] adds that.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct RefusedInput(#[source] pub Error);
+
 /// Finds a Shoal error in the chain of causes.
 pub fn find_mesh_error(error: &DataFusionError) -> Option<Error> {
+    find_cause::<Error>(error).cloned()
+}
+
+fn find_cause<T: StdError + 'static>(error: &DataFusionError) -> Option<&T> {
     let mut next: Option<&(dyn StdError + 'static)> = Some(error);
     // No real chain of causes is deeper than this.
     const DEPTH_MAX: usize = 64;
     for _ in 0..DEPTH_MAX {
         let at = next?;
-        if let Some(found) = at.downcast_ref::<Error>() {
-            return Some(found.clone());
+        if let Some(found) = at.downcast_ref::<T>() {
+            return Some(found);
         }
         next = if let Some(error) = at.downcast_ref::<DataFusionError>() {
             inner(error)

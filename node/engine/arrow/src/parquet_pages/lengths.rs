@@ -16,6 +16,7 @@ use shoal_types::Error;
 
 use super::{pages, verify_pages};
 use crate::allowance::{self, MORE_MEMORY};
+use crate::error::RefusedInput;
 use crate::thrift::Thrift;
 
 /// The memory for the lengths of one value's prefix and suffix.
@@ -64,10 +65,10 @@ fn check_range(chunk: &ColumnChunkMetaData, range: &Bytes) -> Result<()> {
     });
     let (mib, mib_max) = (needed.max().unwrap_or(0).div_ceil(1 << 20), allowance::charged_bytes() >> 20);
     if mib > mib_max {
-        return Err(ParquetError::External(Box::new(Error::invalid(
+        return Err(ParquetError::External(Box::new(RefusedInput(Error::invalid(
             format!("a page of a Parquet file needs {mib} MiB at once; the limit is {mib_max} MiB"),
-            format!("write the file with smaller pages; {MORE_MEMORY}"),
-        ))));
+            format!("unless the file is damaged, write it with smaller pages; {MORE_MEMORY}"),
+        )))));
     }
     let alone = chunk.clone().into_builder().set_dictionary_page_offset(None).set_data_page_offset(0);
     let alone = alone.set_total_compressed_size(range.len() as i64).build()?;

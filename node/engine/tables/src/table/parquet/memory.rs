@@ -9,6 +9,7 @@ use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData, RowGroupMetaData};
 use shoal_arrow::allowance::{self, MORE_MEMORY};
 use shoal_arrow::batches::{BATCH_ROWS, DECODED_BYTES_TARGET};
+use shoal_arrow::error::RefusedInput;
 use shoal_arrow::parquet_pages::pages;
 use shoal_types::Error;
 
@@ -129,10 +130,12 @@ pub(super) fn check_fit(bytes: u64) -> ParquetResult<()> {
     if mib <= mib_max {
         return Ok(());
     }
-    Err(ParquetError::External(Box::new(Error::invalid(
+    Err(ParquetError::External(Box::new(RefusedInput(Error::invalid(
         format!("a row group of a Parquet file needs {mib} MiB at once; the limit is {mib_max} MiB"),
-        format!("read fewer columns, or write the file with smaller row groups and pages; {MORE_MEMORY}"),
-    ))))
+        format!(
+            "unless the file is damaged, read fewer columns, or write it with smaller row groups and pages; {MORE_MEMORY}"
+        ),
+    )))))
 }
 
 #[cfg(test)]
