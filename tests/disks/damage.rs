@@ -231,6 +231,8 @@ fn a_scrub_restores_the_small_files_of_a_running_peer() {
     let mesh = Mesh::of(1);
     let peer = &mesh.peers[0];
     let repairs = || peer.json(&["scrub", "--json"])["members"][0]["mended"].clone();
+    peer.ok(&["secret", "rotate"]);
+    wait("the new secret", || (fs::read_to_string(peer.dir.join("secret")).ok()?.trim() != SECRET).then_some(()));
     assert_eq!(repairs(), 0);
     for name in ["identity", "secret", "options.json", "registers.end"] {
         for damage in [Damage::Zero, Damage::Truncate, Damage::Delete] {

@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use shoal_ports::{Disk, Store};
-use shoal_runtime::{HistoryVerdict, has_started, is_remembered_secret, ready_guest, remembered_layout};
+use shoal_runtime::{
+    HistoryVerdict, has_started, is_remembered_secret, ready_guest, remembered_layout, remembered_secrets,
+};
 use shoal_types::{PeerId, Result, SecretText};
 
 use super::OsRng;
@@ -147,7 +149,9 @@ fn restore_secret(dir: DataDir<'_>, store: &dyn Store) -> Result<bool> {
         return Ok(false);
     }
     tracing::warn!("the file 'secret' was changed or missing, and is restored; give another with --secret-file");
-    dir.store_secret(&noted).map(|()| true)
+    // The mesh may have changed its secret since the start.
+    let secret = if is_remembered_secret(store, &noted)? { remembered_secrets(store, noted)?.current } else { noted };
+    dir.store_secret(&secret).map(|()| true)
 }
 
 /// Keeps a copy of the file `options.json` as it is now. It blocks.
