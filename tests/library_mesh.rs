@@ -127,7 +127,7 @@ fn manage_data(guest: &Peer, dir: &Path) {
 
 fn change_the_mesh(guest: &Peer) {
     guest.ok(&["settings", "--repair-delay", "1h"]);
-    guest.ok(&["placement", "legacy"]);
+    guest.ok(&["placement", "balanced"]);
     guest.ok(&["weight", "50", "two", "--no-wait"]);
     assert!(guest.ok(&["zone", "rack-2", "two"]).contains("two is in zone rack-2"));
     guest.ok(&["secret", "rotate"]);

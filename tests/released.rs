@@ -159,12 +159,12 @@ fn keyed_streams_macros_and_versions_in_the_log_of_an_earlier_release_go_on() {
 }
 
 #[test]
-fn actors_transactions_and_backups_of_an_earlier_release_open_under_its_placement_rule() {
+fn actors_transactions_and_backups_of_an_earlier_release_open() {
     let mesh = open(MESH_WITH_ACTORS);
     let peer = &mesh.peers[1];
     let csv = |query: &str| peer.ok(&["sql", "--format", "csv", query]);
 
-    assert_eq!(peer.json(&["placement", "--json"])["rule"], "legacy");
+    assert_eq!(peer.json(&["placement", "--json"])["rule"], "balanced");
     assert_eq!(csv("SELECT stock.n AS kept, sold.n AS gone FROM shop.stock, shop.sold"), "kept,gone\n7,3\n");
     assert!(peer.ok(&["actor", "ls"]).contains("shop/counter"));
 

@@ -29,8 +29,6 @@ fn after_the_advice_of_doctor_a_mesh_survives_the_loss_of_its_largest_zone() {
     let first = &mesh.peers[0];
     assert!(first.ok(&["placement"]).contains("any 2 members, or of any 1 zone"), "a new mesh is balanced");
 
-    assert_eq!(first.json(&["placement", "legacy", "--json"])["critical_zones"][0], "c");
-    assert!(advice(first).ends_with("shoal placement balanced"));
     let files: Vec<String> = (0..60).map(|n| mesh.file(&format!("{n}.csv"), format!("n\n{n}\n").as_bytes())).collect();
     let put: Vec<&str> = ["put"].into_iter().chain(files.iter().map(String::as_str)).chain(["notes/"]).collect();
     first.ok(&put);

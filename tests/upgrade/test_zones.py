@@ -6,7 +6,7 @@ import signal
 
 import pytest
 from load import Load
-from releases import Mesh
+from releases import NEW, Mesh, eventually
 
 #: The number of objects. The two rules give different acceptors to most names.
 NAMES = 48
@@ -30,15 +30,24 @@ def test_nine_members_are_upgraded_and_then_lose_a_zone(mesh: Mesh, rule: str) -
         assert mesh[number].run("cat", "texts/*").split() == [str(n) for n in range(NAMES)]
         load.check(mesh[number])
 
-    mesh.upgrade()
-    placement = mesh.json(4, "placement")
-    assert (placement["rule"], placement["in_force"]) == (rule, True)
+    # The names of a legacy mesh move by themselves, under writes, while a member is killed.
+    mesh[0].run("settings", "--repair-delay", "1h")
+    mesh.stop(*range(9))
+    for number in range(5):
+        mesh.start(number, NEW)
+    load.numbers = [0, 1, 2, 3]
+    with load.running():
+        for number in range(5, 9):
+            mesh.start(number, NEW)
+        mesh.stop(4, how=signal.SIGKILL)
+        load.advance(2)
+        mesh.start(4, NEW)
+        eventually("the balanced rule", lambda: mesh.json(0, "placement")["in_force"])
+    mesh.until_settled()
+    assert mesh.json(0, "placement", "balanced")["zone_failures"] == 1
     check(4)
 
     with load.running():
-        assert mesh.json(0, "placement", "balanced")["zone_failures"] == 1
-        load.advance(2)
-        load.numbers = list(range(6))
         mesh.stop(6, 7, 8, how=signal.SIGKILL)
         load.advance(2)
     check(0)

@@ -138,15 +138,15 @@ fn a_view_keeps_the_planning_rules_of_its_release() {
 #[test]
 fn the_placement_rule_of_each_group_becomes_a_field() {
     use PlacementRule::{Balanced, Legacy};
-    for (name, rules, default_rule) in [
-        ("legacy", &[Legacy][..], Legacy),
-        ("switching", &[Balanced, Legacy], Balanced),
-        ("balanced", &[Balanced], Balanced),
-        ("reverting", &[Legacy, Balanced], Balanced),
+    for (name, rules) in [
+        ("legacy", &[Legacy][..]),
+        ("switching", &[Balanced, Legacy]),
+        ("balanced", &[Balanced]),
+        ("reverting", &[Legacy, Balanced]),
     ] {
         let layout: Layout = sample(name);
         assert!(layout.groups_with_rules().map(|(_, rule)| rule).eq(rules.iter().copied()), "{name}");
-        assert_eq!((layout.default_rule, layout.replicas), (default_rule, 3));
+        assert_eq!(layout.replicas, 3);
         assert!(layout.groups().flatten().all(|member| member.revision == 3));
     }
 }

@@ -52,8 +52,6 @@ pub struct Layout {
     pub rule: PlacementRule,
     /// The rule among `previous`. It has no meaning unless the layout is joint.
     pub previous_rule: PlacementRule,
-    /// The rule that the mesh wants until an operator chooses one.
-    pub default_rule: PlacementRule,
 }
 
 /// Identifies a layout. Versions of two meshes do not compare.
@@ -80,8 +78,8 @@ impl Layout {
 
     /// Returns a layout that is not joint, under the legacy rule. `members` must be sorted by id.
     pub fn settled(mesh: MeshId, version: u64, members: Vec<Member>, replicas: u32) -> Self {
-        let (rule, default_rule) = (PlacementRule::Legacy, PlacementRule::Balanced);
-        Self { mesh, version, members, previous: None, replicas, rule, previous_rule: rule, default_rule }
+        let rule = PlacementRule::Legacy;
+        Self { mesh, version, members, previous: None, replicas, rule, previous_rule: rule }
     }
 
     /// Sets the rule of the present members.

@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, MeshId, PlacementRule, Result};
+use crate::{Error, MeshId, Result};
 
 const REPAIR_DELAY: &str = "repair_delay_s";
 const SITE_REPAIR_RATE: &str = "site_repair_bytes_per_second";
 const PEER_REPAIR_RATE: &str = "peer_repair_bytes_per_second";
 const AUTO_VACUUM: &str = "auto_vacuum";
-const BALANCED_PLACEMENT: &str = "balanced_placement";
 
 /// One version of a mesh's settings. Of two versions, the greater one holds.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -108,18 +107,6 @@ impl MeshSettings {
     /// The next version, with that turned on or off.
     pub fn with_auto_vacuum(mut self, is_on: bool) -> Self {
         self.values.insert(AUTO_VACUUM.into(), is_on.into());
-        Self { generation: self.generation.saturating_add(1), ..self }
-    }
-
-    /// Returns the placement rule that an operator has chosen, if any. The layout has the rule that is in force.
-    pub fn placement_rule(&self) -> Option<PlacementRule> {
-        let is_balanced = *self.values.get(BALANCED_PLACEMENT)? == 1;
-        Some(if is_balanced { PlacementRule::Balanced } else { PlacementRule::Legacy })
-    }
-
-    /// Returns the next version, with that rule chosen.
-    pub fn with_placement_rule(mut self, rule: PlacementRule) -> Self {
-        self.values.insert(BALANCED_PLACEMENT.into(), (rule == PlacementRule::Balanced).into());
         Self { generation: self.generation.saturating_add(1), ..self }
     }
 }

@@ -1,7 +1,6 @@
 //! The settings of a mesh, and its absent members.
 
 use reqwest::Method;
-use shoal_types::PlacementRule;
 
 use super::{ANSWER_TIME_MAX, Client, Result};
 use crate::routes::SettingsRequest;
@@ -53,12 +52,6 @@ impl Client {
     /// Reports the placement rule, and how many members and zones may fail.
     pub async fn placement(&self) -> Result<PlacementReport> {
         self.fetch(Method::GET, self.url(&["placement"])).await
-    }
-
-    /// Chooses the placement rule. Names move in the background, until [`PlacementReport::in_force`] is true.
-    pub async fn set_placement_rule(&self, rule: PlacementRule) -> Result<PlacementReport> {
-        let request = self.request(Method::PUT, self.url(&["placement"])).json(&serde_json::json!({ "rule": rule }));
-        self.parse(self.send(request).await?).await
     }
 
     /// Removes a dead member from the layout, by its name or the beginning of its id. The layout follows.

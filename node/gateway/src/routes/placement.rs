@@ -22,15 +22,19 @@ pub(crate) async fn show(
     Ok(Json(peer.placement()?))
 }
 
-/// `PUT /v1/placement`: 200 once a majority has the choice. The layout follows.
+/// `PUT /v1/placement`: accepts the balanced rule, which every mesh takes by itself.
 pub(crate) async fn change(
     _: QueryString<NoParameters>,
     AsCaller(peer): AsCaller,
     body: Bytes,
 ) -> Result<Json<PlacementReport>, ErrorReply> {
-    let request: PlacementRequest = serde_json::from_slice(&body).map_err(|error| {
-        let hint = r#"send {"rule": "balanced"} or {"rule": "legacy"}, as JSON"#;
-        Error::invalid(format!("the body does not name a placement rule: {error}"), hint)
-    })?;
-    Ok(Json(peer.set_placement_rule(request.rule).await?))
+    let report = peer.placement()?;
+    match serde_json::from_slice(&body) {
+        Ok(PlacementRequest { rule: PlacementRule::Balanced }) => Ok(Json(report)),
+        Ok(_) | Err(_) => Err(Error::invalid(
+            "the only placement rule is balanced",
+            "every mesh takes it by itself, so leave this request out",
+        )
+        .into()),
+    }
 }

@@ -9,7 +9,6 @@ pub mod manager;
 pub mod merge;
 pub mod persistence;
 pub mod placement_report;
-mod placement_rule;
 pub(crate) mod planner;
 pub(crate) mod rebalance_status;
 pub mod recovery_plan;

@@ -1,7 +1,6 @@
 //! Describes which failures a mesh tolerates, for `shoal placement` and `shoal doctor`.
 
 use shoal_gateway::view::PlacementReport;
-use shoal_types::PlacementRule;
 
 /// A mesh with fewer zones is not expected to survive the loss of one.
 const ZONES_MIN: usize = 3;
@@ -57,10 +56,7 @@ fn remedy_for_critical_zones(report: &PlacementReport) -> String {
         return "the other zones are too small: add a member to the smallest one, or move one there with: shoal zone"
             .into();
     }
-    match report.rule {
-        PlacementRule::Legacy => "spread names evenly, without downtime: shoal placement balanced".into(),
-        PlacementRule::Balanced => "balanced placement is taking effect; for its progress, see: shoal status".into(),
-    }
+    "balanced placement is taking effect; for its progress, see: shoal status".into()
 }
 
 fn count(number: usize, noun: &str) -> String {

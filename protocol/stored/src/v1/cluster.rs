@@ -13,9 +13,6 @@ const BALANCED_TAG: u64 = 0xba1a << 48;
 /// Is added to the number of replicas if a group is balanced.
 const BALANCED_FLAG: u32 = 0x40;
 
-/// Ends the id of a mesh that was founded with the balanced rule.
-const BALANCED_MESH_SUFFIX: &[u8] = b"rule-2";
-
 #[derive(Serialize, Deserialize)]
 #[serde(from = "TaggedLayout")]
 pub(super) struct Layout {
@@ -26,7 +23,6 @@ pub(super) struct Layout {
     replicas: u32,
     rule: PlacementRule,
     previous_rule: PlacementRule,
-    default_rule: PlacementRule,
 }
 
 #[derive(Deserialize)]
@@ -134,18 +130,7 @@ impl From<TaggedLayout> for Layout {
     fn from(TaggedLayout { mesh, version, mut members, mut previous, replicas }: TaggedLayout) -> Self {
         let rule = take_rule(&mut members);
         let previous_rule = take_rule(previous.as_deref_mut().unwrap_or_default());
-        let default_rule =
-            if mesh.ends_with(BALANCED_MESH_SUFFIX) { PlacementRule::Balanced } else { PlacementRule::Legacy };
-        Self {
-            mesh,
-            version,
-            members,
-            previous,
-            replicas: replicas & !BALANCED_FLAG,
-            rule,
-            previous_rule,
-            default_rule,
-        }
+        Self { mesh, version, members, previous, replicas: replicas & !BALANCED_FLAG, rule, previous_rule }
     }
 }
 

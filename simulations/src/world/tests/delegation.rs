@@ -2,7 +2,7 @@
 
 use futures::{FutureExt, StreamExt};
 use shoal_runtime::{Meters, RecoveryCommand, StopReason};
-use shoal_types::{Error, PlacementRule, Result, RoleChange};
+use shoal_types::{Error, Result, RoleChange};
 
 use super::asking::{CHUNKS, Mesh, SECOND, content, mesh_in};
 use super::disaster::{cut, ids, recover};
@@ -90,7 +90,6 @@ fn a_guest_inspects_and_changes_a_healthy_mesh() {
             assert_eq!(guest.examine().await.iter().filter(|it| it.outcome.is_ok()).count(), 4);
             assert_eq!(guest.collect_garbage().await.unwrap().len(), 4);
             guest.set_repair_delay(600).await.unwrap();
-            guest.set_placement_rule(PlacementRule::Legacy).await.unwrap();
             guest.rotate_secret().await.unwrap();
         })
         .await;
@@ -111,7 +110,7 @@ fn a_guest_inspects_and_changes_a_healthy_mesh() {
         let secrets = member.secrets().1;
         assert!(secrets.current == secret && secrets.previous.is_none());
         let settings = mesh.ask(async move { member.settings().await }).await.unwrap();
-        assert_eq!((settings.repair_delay(), settings.placement_rule()), (600 * SECOND, Some(PlacementRule::Legacy)));
+        assert_eq!(settings.repair_delay(), 600 * SECOND);
         assert_eq!(mesh.checkup(0, false).await.copies, 3 * CHUNKS as u64);
     });
 }

@@ -1,6 +1,6 @@
 //! An operator's change waits while it would cost names their quorum during the loss of a zone.
 
-use shoal_types::{PlacementRule, RoleChange};
+use shoal_types::RoleChange;
 
 use super::asking::{Mesh, SECOND, mesh_in};
 use super::*;
@@ -30,14 +30,6 @@ fn check_deferred(change: impl AsyncFnOnce(&Mesh)) {
         mesh.pass(20 * SECOND).await;
         assert!(!mesh.peer(0).layout().unwrap().is_joint());
         assert!(mesh.peer(0).placement().unwrap().critical_zones.contains(&"c".to_owned()));
-    });
-}
-
-#[test]
-fn a_switch_to_the_legacy_rule_waits_for_a_lost_zone() {
-    check_deferred(async |mesh| {
-        let peer = mesh.peer(0);
-        mesh.ask(async move { peer.set_placement_rule(PlacementRule::Legacy).await }).await.unwrap();
     });
 }
 

@@ -1,7 +1,7 @@
 //! The placement rule changes under writes and crashes, and listings count zones.
 
 use bytes::Bytes;
-use shoal_runtime::PutCondition;
+use shoal_runtime::{InjectedMemberBug, PutCondition};
 use shoal_types::{Error, PlacementRule, Result};
 
 use super::asking::{Mesh, SECOND, mesh_in};
@@ -24,16 +24,19 @@ fn mesh_in_zones(zones: &str, seed: u64, test: impl AsyncFnOnce(Mesh)) {
     });
 }
 
-async fn choose(mesh: &Mesh, rule: PlacementRule) {
-    let peer = mesh.peer(0);
-    mesh.ask(async move { peer.set_placement_rule(rule).await }).await.unwrap();
+/// Restarts all hosts. With a bug, they keep the rule of a mesh that was founded before 0.6.0.
+async fn restart_all(mesh: &Mesh, bug: Option<InjectedMemberBug>) {
+    mesh.world.state().planted_member_bug = bug;
+    mesh.world.hosts().into_iter().for_each(|host| mesh.world.crash(host, Death::Kill));
+    mesh.pass(SECOND / 10).await;
+    mesh.world.hosts().into_iter().for_each(|host| mesh.world.start(host));
 }
 
 async fn put_number(mesh: &Mesh, n: usize) {
     mesh.put_bytes(0, &format!("b/{n}"), Bytes::from(n.to_string()), PutCondition::Always).await.unwrap();
 }
 
-/// Writes further names until the chosen rule is in force.
+/// Writes further names until the balanced rule is in force.
 async fn write_until_switched(mesh: &Mesh, written: &mut usize) {
     while !mesh.peer(0).placement().unwrap().in_force {
         put_number(mesh, *written).await;
@@ -60,14 +63,16 @@ fn every_name_survives_a_zone_after_a_switch_that_a_member_has_missed() {
     for seed in seeds::sample(1..20) {
         mesh_in_zones("aaabbbccc", seed, async move |mesh| {
             let mut written = 0;
-            choose(&mesh, PlacementRule::Legacy).await;
-            write_until_switched(&mesh, &mut written).await;
+            restart_all(&mesh, Some(InjectedMemberBug::CrowdsOneZone)).await;
+            mesh.pass(20 * SECOND).await;
+            let layout = mesh.peer(0).layout().unwrap();
+            assert!(layout.rule == PlacementRule::Legacy && !layout.is_joint());
             for _ in 0..40 {
                 put_number(&mesh, written).await;
                 written += 1;
             }
             let absent = HostId(1 + seed as u32 % 5);
-            choose(&mesh, PlacementRule::Balanced).await;
+            restart_all(&mesh, None).await;
             mesh.pass(SECOND / 20 * seed as u32).await;
             mesh.world.crash(absent, Death::Kill);
             write_until_switched(&mesh, &mut written).await;

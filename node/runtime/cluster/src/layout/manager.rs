@@ -17,6 +17,7 @@ use shoal_types::{Error, Layout, LayoutId, MeshId, PeerId, RecoveryRecord, Regis
 
 use crate::common::disks::DiskCall;
 use crate::common::fault_injection::InjectedBug;
+use crate::common::fault_injection::InjectedMemberBug;
 use crate::common::lock;
 use crate::consensus::acceptor::AcceptorMsg;
 use crate::consensus::fence::Fence;
@@ -446,9 +447,9 @@ impl LayoutState {
         let (config, foreign, started) = (&self.layouts.config, &self.foreign, self.started);
         let (me, lost) = (&*self.layouts.info(), &self.lost);
         let repair_delay = self.layouts.settings_of(layout.mesh).repair_delay();
-        let chosen_rule = self.layouts.chosen_rule(layout);
+        let balances = !self.layouts.has_member_bug(InjectedMemberBug::CrowdsOneZone);
         self.layouts.members.look(|members| {
-            look(&PlannerInput { layout, me, members, foreign, lost, config, repair_delay, chosen_rule, now, started })
+            look(&PlannerInput { layout, me, members, foreign, lost, config, repair_delay, balances, now, started })
         })
     }
 
@@ -471,7 +472,6 @@ impl LayoutState {
         self.layouts.spawn("layout propose", async move {
             let result = async {
                 if !current.is_joint() {
-                    layouts.confirm_rule_change(&current, &next).await?;
                     return layouts.decide(&current, next).await;
                 }
                 match (layouts.can_leave_joint(&current, &elsewhere, unready).await, instead) {

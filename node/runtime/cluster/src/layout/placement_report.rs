@@ -13,9 +13,9 @@ use crate::layout::tolerance::holders;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PlacementReport {
-    /// The rule that the mesh was founded with, or that an operator has chosen.
+    /// Always the balanced rule. The HTTP API documents it.
     pub rule: PlacementRule,
-    /// Whether names are placed by that rule. It is false until a switch has ended.
+    /// Whether names are placed by that rule. It is false while the names of an older mesh move.
     pub in_force: bool,
     /// The number of members that hold data.
     pub members: usize,
@@ -33,7 +33,7 @@ pub struct PlacementReport {
     pub critical_zones: Vec<String>,
     /// A zone with at least half of all members. While it is away, no member can be added or removed.
     pub majority_zone: Option<String>,
-    /// Always empty, since every peer knows both rules. The HTTP API documents it.
+    /// Always empty. The HTTP API documents it.
     pub legacy_peers: Vec<String>,
     /// Whether the members that are alive now hold a quorum of every name.
     pub names_have_quorum: bool,
@@ -46,7 +46,7 @@ impl Layouts {
     /// `NotReady` without a layout.
     pub fn placement_report(&self) -> Result<PlacementReport> {
         let layout = self.require_layout()?;
-        let rule = self.chosen_rule(&layout);
+        let rule = PlacementRule::Balanced;
         let acceptors = layout.register_owners();
         let groups = layout.tolerances();
         let balanced = |group| FaultTolerance::new(group, PlacementRule::Balanced, acceptors).zone_failures();

@@ -8,7 +8,7 @@ mod rule;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use shoal_types::{Health, Layout, Member, PeerId, PeerInfo, PlacementRule};
+use shoal_types::{Health, Layout, Member, PeerId, PeerInfo};
 
 use self::exceptions::Exceptions;
 use crate::common::config::PeerConfig;
@@ -34,7 +34,8 @@ pub(super) struct PlannerInput<'a> {
     pub(super) config: &'a PeerConfig,
     /// The mesh's setting.
     pub(super) repair_delay: Duration,
-    pub(super) chosen_rule: PlacementRule,
+    /// False only for a planted bug.
+    pub(super) balances: bool,
     pub(super) now: Duration,
     /// When this peer started.
     pub(super) started: Duration,
@@ -189,6 +190,7 @@ pub(super) fn proposer_rank(layout: &Layout, me: PeerId, members: &MemberTable, 
 #[cfg(test)]
 mod tests {
     use shoal_types::MeshId;
+    use shoal_types::PlacementRule;
 
     use super::*;
 
@@ -243,7 +245,7 @@ mod tests {
             foreign: &BTreeMap::new(),
             lost: &BTreeSet::new(),
             repair_delay: Duration::ZERO,
-            chosen_rule: PlacementRule::Balanced,
+            balances: true,
             me: &info(1),
             config: &PeerConfig::new(info(1)),
             now: Duration::from_secs(now_s),
@@ -343,7 +345,7 @@ mod tests {
                 foreign: &foreign,
                 lost: &BTreeSet::new(),
                 repair_delay: Duration::ZERO,
-                chosen_rule: PlacementRule::Balanced,
+                balances: true,
                 config: &config,
                 now,
                 started,
@@ -389,7 +391,7 @@ mod tests {
                 foreign: &foreign,
                 lost: &lost,
                 repair_delay: Duration::ZERO,
-                chosen_rule: PlacementRule::Balanced,
+                balances: true,
                 config: &config,
                 now,
                 started: Duration::ZERO,
@@ -405,11 +407,7 @@ mod tests {
 
     /// Plans for the live peers 1 to `peers` in three zones, of which `size` are members under the rule `present`.
     /// Returns the size and the rule of the next layout.
-    fn plan_zones(
-        (size, present): (u8, PlacementRule),
-        peers: u8,
-        chosen_rule: PlacementRule,
-    ) -> Option<(usize, PlacementRule)> {
+    fn plan_zones((size, present): (u8, PlacementRule), peers: u8) -> Option<(usize, PlacementRule)> {
         let zoned = |n: u8| PeerInfo { zone: (n % 3).to_string(), ..info(n) };
         let members = (1..=size).map(|n| member_of(&zoned(n))).collect();
         let layout = Layout { members, rule: present, ..layout(0, 3) };
@@ -423,7 +421,7 @@ mod tests {
             lost: &BTreeSet::new(),
             config: &PeerConfig::new(info(1)),
             repair_delay: Duration::ZERO,
-            chosen_rule,
+            balances: true,
             now: Duration::from_secs(1),
             started: Duration::ZERO,
         };
@@ -433,14 +431,12 @@ mod tests {
     }
 
     #[test]
-    fn the_chosen_rule_takes_effect_where_it_makes_a_difference() {
+    fn names_are_balanced_where_it_makes_a_difference() {
         use PlacementRule::{Balanced, Legacy};
-        assert_eq!(plan_zones((6, Legacy), 6, Balanced), None);
-        assert_eq!(plan_zones((6, Legacy), 7, Balanced), Some((7, Balanced)));
-        assert_eq!(plan_zones((6, Legacy), 7, Legacy), Some((7, Legacy)));
-        assert_eq!(plan_zones((9, Legacy), 9, Balanced), Some((9, Balanced)));
-        assert_eq!(plan_zones((9, Balanced), 9, Balanced), None);
-        assert_eq!(plan_zones((9, Balanced), 9, Legacy), Some((9, Legacy)));
+        assert_eq!(plan_zones((6, Legacy), 6), None);
+        assert_eq!(plan_zones((6, Legacy), 7), Some((7, Balanced)));
+        assert_eq!(plan_zones((9, Legacy), 9), Some((9, Balanced)));
+        assert_eq!(plan_zones((9, Balanced), 9), None);
     }
 
     #[test]

@@ -155,7 +155,7 @@ fn layout_of(base: &Layout, survivors: &[&Survivor], version: Option<u64>) -> Re
         let hint = "give one a weight, and run the command again: shoal weight 100 MEMBER --no-wait";
         return Err(Error::invalid("no survivor has a weight, so none could hold data", hint));
     }
-    Ok(Layout { default_rule: base.default_rule, ..Layout::settled(base.mesh, version, members, base.replicas) })
+    Ok(Layout::settled(base.mesh, version, members, base.replicas))
 }
 
 #[cfg(test)]

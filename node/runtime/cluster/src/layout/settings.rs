@@ -135,7 +135,7 @@ impl Layouts {
             .look(|table| table.live().filter(|(_, entry)| entry.info.is_some()).map(|(peer, _)| peer).collect())
     }
 
-    pub(super) async fn exchange_with_majority(&self, layout: &Layout) -> Result<()> {
+    async fn exchange_with_majority(&self, layout: &Layout) -> Result<()> {
         let knowing = self.exchange_settings(layout.mesh, self.live_peers()).await;
         let voters = layout.voters();
         let answered = voters.iter().filter(|voter| voter.id == self.me || knowing.contains(&voter.id)).count();

@@ -1,22 +1,19 @@
 use clap::{Args, ValueEnum};
-use shoal_types::PlacementRule;
 
 use crate::failure::Failure;
 use crate::target::Target;
 use crate::{await_layout, fault_tolerance, stdout};
 
-/// Show which failures the mesh tolerates, or switch the rule that spreads names over zones.
+/// Show which failures the mesh tolerates.
 #[derive(Debug, Args)]
-#[command(after_help = "A switch needs no downtime. It moves names and the smallest objects, but no chunks.
-
-Examples:
+#[command(after_help = "Examples:
   shoal placement             how many members and zones may fail
-  shoal placement balanced    spread names evenly over zones")]
+  shoal placement balanced    wait until an upgraded mesh has spread its names evenly over zones")]
 pub struct PlacementArgs {
-    /// The rule to switch to. With balanced, no zone holds most of a name's members while other zones have room.
+    /// Wait until this rule is in force. Every mesh takes it by itself.
     rule: Option<Rule>,
 
-    /// Do not wait until the names have moved.
+    /// Do not wait.
     #[arg(long, requires = "rule")]
     no_wait: bool,
 
@@ -31,17 +28,12 @@ pub struct PlacementArgs {
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Rule {
     Balanced,
-    Legacy,
 }
 
 impl PlacementArgs {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let client = self.target.client()?;
-        let mut report = match self.rule {
-            Some(Rule::Balanced) => client.set_placement_rule(PlacementRule::Balanced).await?,
-            Some(Rule::Legacy) => client.set_placement_rule(PlacementRule::Legacy).await?,
-            None => client.placement().await?,
-        };
+        let mut report = client.placement().await?;
         if self.rule.is_some() && !self.no_wait && !report.in_force {
             await_layout::until_confirmed(&client, |_| async { Ok(client.placement().await?.in_force) }).await?;
             report = client.placement().await?;

@@ -1,4 +1,4 @@
-//! Decides which placement rule the next layout follows.
+//! Gives the next layout the placement rule that follows from its members.
 
 use shoal_placement::needs_balancing;
 use shoal_types::{Member, PlacementRule};
@@ -6,7 +6,7 @@ use shoal_types::{Member, PlacementRule};
 use super::{Exceptions, PlannerInput};
 
 impl PlannerInput<'_> {
-    /// Whether the present members are to follow another rule.
+    /// Whether the layout has another rule than its members call for, as one of 0.6.0 or earlier may.
     pub(super) fn is_rule_outdated(&self, exceptions: &Exceptions) -> bool {
         self.next_rule(exceptions.needs_balancing) != self.layout.rule
     }
@@ -17,6 +17,6 @@ impl PlannerInput<'_> {
     }
 
     fn next_rule(&self, needs_balancing: bool) -> PlacementRule {
-        if needs_balancing { self.chosen_rule } else { PlacementRule::Legacy }
+        if needs_balancing && self.balances { PlacementRule::Balanced } else { PlacementRule::Legacy }
     }
 }
