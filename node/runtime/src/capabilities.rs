@@ -4,6 +4,8 @@ pub(crate) mod executors;
 pub(crate) mod fitness;
 pub(crate) mod platforms;
 pub(crate) mod program_peers;
+pub(crate) mod runners;
+mod shipment_fitness;
 pub(crate) mod task_builds;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +21,7 @@ use shoal_messages::{Capabilities, Capability, Request, Response, release_of};
 use shoal_types::{JobWork, PeerId, PeerInfo};
 
 use self::program_peers::ProgramPeers;
+use self::shipment_fitness::ShipmentAnswers;
 
 /// The pause before a peer that has not answered is asked again.
 const ASK_PAUSE: Duration = Duration::from_millis(500);
@@ -39,6 +42,7 @@ pub(crate) struct KnownCapabilities {
     asked: Mutex<BTreeSet<(PeerId, String)>>,
     logged_warnings: Mutex<BTreeSet<String>>,
     pub(crate) program_peers: ProgramPeers,
+    shipment_answers: ShipmentAnswers,
     /// Is notified when a peer has reported the capabilities of its build.
     pub(crate) learned: Subscriber<()>,
 }
@@ -73,6 +77,7 @@ impl KnownCapabilities {
             asked: Mutex::default(),
             logged_warnings: Mutex::default(),
             program_peers: ProgramPeers::default(),
+            shipment_answers: ShipmentAnswers::default(),
             learned: Subscriber::default(),
         }
     }

@@ -51,7 +51,6 @@ use crate::jobs::coordinator::follower_link::FollowerHandle;
 use crate::jobs::coordinator::load::AssignedTasks;
 use crate::jobs::coordinator::queue::{JobQueue, QUEUED_JOBS_MAX};
 use crate::jobs::coordinator::scan_homes::RecentScans;
-use crate::jobs::coordinator::shipment_fitness::ShipmentAnswers;
 use crate::jobs::coordinator::standby::Standbys;
 use crate::jobs::coordinator::{Coordinator, CoordinatorArgs, CoordinatorMsg};
 use crate::jobs::exchange::plan_cache::PlanCache;
@@ -148,7 +147,6 @@ pub(crate) struct Jobs {
     standbys: Standbys,
     own_shipment: OnceLock<OwnShipment>,
     hosted_shipments: HostedShipments,
-    shipment_answers: ShipmentAnswers,
     recent_scans: RecentScans,
     assigned_tasks: AssignedTasks,
     /// The tasks that run or wait here for the coordinators of other peers.
@@ -213,7 +211,6 @@ impl Jobs {
             standbys: Standbys::default(),
             own_shipment: OnceLock::new(),
             hosted_shipments: HostedShipments::default(),
-            shipment_answers: ShipmentAnswers::default(),
             assigned_tasks: AssignedTasks::default(),
             foreign_tasks: AtomicU32::new(0),
             recent_scans: Default::default(),

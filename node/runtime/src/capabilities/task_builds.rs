@@ -38,7 +38,7 @@ impl KnownCapabilities {
     }
 
     /// The live peers that have a task in a build that the rule admits.
-    pub(crate) fn peers_admitted(&self, task: &Capability, rule: &BuildRule) -> BTreeMap<PeerId, Executor> {
+    pub(super) fn peers_admitted(&self, task: &Capability, rule: &BuildRule) -> BTreeMap<PeerId, Executor> {
         let admitted = self.peers_by_build(task).into_iter().filter(|(build, _)| rule.admits(build));
         admitted.flat_map(|(_, peers)| peers).collect()
     }

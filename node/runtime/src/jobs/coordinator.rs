@@ -26,17 +26,15 @@ pub(crate) mod queue;
 mod recording;
 mod release;
 mod run;
+mod runners;
 pub(crate) mod scan_homes;
 mod settlement;
-pub(crate) mod shipment_fitness;
-mod shipped_runners;
 mod stage_log;
 pub(crate) mod standby;
 mod stopping;
 mod summary;
 mod takeover;
 mod task_placement;
-mod task_runners;
 mod tasks;
 mod verification;
 
@@ -61,10 +59,9 @@ use self::delivery::Delivery;
 use self::permissions::Permissions;
 use self::recording::RecordState;
 use self::run::{AttemptOutcome, RunningAttempt};
+use self::runners::Runners;
 use self::settlement::Settlement;
-use self::shipped_runners::ShippedRunners;
 use self::stage_log::StageLog;
-use self::task_runners::TaskRunners;
 use crate::capabilities::executors::Executor;
 use crate::jobs::Jobs;
 use crate::jobs::coordinator::follower_link::{FollowerHandle, FollowerId, FollowerReply};
@@ -202,10 +199,7 @@ pub(crate) struct CoordinatorState {
     shared_pins: BTreeMap<StageId, (Arc<PinnedInputs>, FragmentId)>,
     /// The peers that allow the job's programs, if it has any.
     permissions: Option<Permissions>,
-    /// The peers that have the job's Rust task, if it is one.
-    task_runners: Option<TaskRunners>,
-    /// The code that travels with the job, if any does.
-    shipped: Option<ShippedRunners>,
+    runners: Runners,
     fit_peers: fit_peers::FitPeers,
     program_reports: TaskReports,
     planning_report: ProgramReport,
@@ -279,8 +273,7 @@ impl Actor for Coordinator {
             stage_traits: Vec::new(),
             shared_pins: BTreeMap::new(),
             permissions: runs_programs.then(Permissions::default),
-            task_runners: TaskRunners::of(&work, record.epoch > 0),
-            shipped: ShippedRunners::of(&jobs, &work, record.epoch > 0),
+            runners: Runners::of(&jobs, &work, record.epoch > 0),
             fit_peers: Default::default(),
             program_reports: TaskReports::default(),
             planning_report: ProgramReport::default(),
@@ -436,8 +429,7 @@ impl CoordinatorState {
         let mut actions = self.end_if_interrupted();
         actions.extend(self.give_up_on_client());
         actions.extend(self.give_up_on_runners());
-        actions.extend(self.give_up_on_task_runners());
-        actions.extend(self.review_shipment());
+        actions.extend(self.review_runners());
         actions.extend(self.locate_if_changed());
         actions.extend(self.advance_ballots());
         actions.extend(self.review_needs());

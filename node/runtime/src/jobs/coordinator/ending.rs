@@ -71,7 +71,7 @@ impl CoordinatorState {
         }
         if self.delivery.is_stored {
             // The end of a write counts once it is recorded: until then a successor may still make the write.
-        } else if self.task_runners.is_some() {
+        } else if self.is_rust() {
             // A Rust program may exit as soon as it hears of the end, and its coordinator with it.
             let overdue = self.jobs.ports.clock.sleep(self.jobs.config.timing.call);
             self.begin_step("job end", overdue.map(|()| CoordinatorMsg::RecordOverdue));

@@ -63,7 +63,7 @@ impl CoordinatorState {
         executors: &BTreeMap<PeerId, Executor>,
     ) -> BTreeMap<(usize, usize), Vec<PeerId>> {
         let mut placed = BTreeMap::<_, Vec<PeerId>>::new();
-        if self.task_runners.is_none() {
+        if !self.is_rust() {
             return placed;
         }
         let mut executors = executors.clone();
@@ -96,13 +96,13 @@ impl CoordinatorState {
 
     /// Counts the attempts that this job has now.
     pub(super) fn publish_load(&mut self) {
-        let counts = self.task_runners.is_some() && matches!(self.phase, CoordinatorPhase::Running);
+        let counts = self.is_rust() && matches!(self.phase, CoordinatorPhase::Running);
         self.load.set(self.job.as_ref().filter(|_| counts).map(Job::attempts_by_peer).unwrap_or_default());
     }
 
     /// Keeps rivals away from the peers whose slots are taken by other jobs.
     pub(super) fn report_busy_peers(&mut self) {
-        let Some(job) = self.job.as_mut().filter(|_| self.task_runners.is_some()) else { return };
+        let Some(job) = self.job.as_mut().filter(|_| self.work.as_rust().is_some()) else { return };
         let total = lock(&self.load.total);
         let busy = self.workers.iter().filter(|(peer, worker)| self.jobs.tasks_at(**peer, &total) >= worker.slots);
         job.set_busy_peers(busy.map(|(peer, _)| *peer).collect());
@@ -110,7 +110,7 @@ impl CoordinatorState {
 
     /// Whether a Rust task has submitted this job, and waits for it.
     pub(super) fn is_nested_rust_job(&self) -> bool {
-        self.task_runners.is_some() && self.record.terms.waiter.is_some()
+        self.is_rust() && self.record.terms.waiter.is_some()
     }
 }
 

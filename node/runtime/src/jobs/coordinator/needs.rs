@@ -9,7 +9,7 @@ impl CoordinatorState {
     /// The text of a query does not show the programs behind a view or a stored function, and its plan does.
     pub(super) fn learn_stages(&mut self, plan: &JobPlan) -> Result<()> {
         let (compute, caller) = (&self.jobs.ports.compute, &self.record.caller);
-        let is_rust = self.work.as_rust().is_some();
+        let is_rust = self.is_rust();
         let traits_of = |stage| if is_rust { Ok(StageTraits::default()) } else { compute.stage_traits(stage) };
         self.stage_traits = plan.stages.iter().map(traits_of).collect::<Result<_>>()?;
         for stage in self.stage_traits.iter_mut().filter(|stage| !stage.programs.is_empty()) {

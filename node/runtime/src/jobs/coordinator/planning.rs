@@ -210,11 +210,11 @@ impl CoordinatorState {
         let (plan, runs_programs) = (self.terms().plan, self.runs_programs());
         (self.phase, self.plans) = (CoordinatorPhase::Adopting, 1);
         self.involved.extend(jobs.capabilities.same_build().into_keys());
-        let shipment = self.shipped.as_ref().map(|shipped| shipped.shipment.clone());
+        let shipment = self.work.shipment().cloned();
         self.begin_step("adopt", async move {
             if let Some(shipment) = shipment {
                 // A peer's outputs count as lost unless it is known to be fit.
-                jobs.await_fitness(&shipment).await;
+                jobs.capabilities.await_fitness(&shipment).await;
             }
             CoordinatorMsg::Salvaged(jobs.salvage(job, epoch, plan, runs_programs).await)
         });
@@ -228,7 +228,7 @@ impl CoordinatorState {
             Err(error) => return fail(error),
         };
         salvaged.retain(|_| !self.jobs.has_injected(InjectedBug::AdoptsNothing));
-        if self.task_runners.is_some() {
+        if self.is_rust() {
             // Peers without the task or of another build have none of its work, and so cannot lose any.
             let executors = self.executors();
             salvaged.retain(|(peer, _, salvage)| executors.contains_key(peer) || !salvage.is_empty());
@@ -306,7 +306,7 @@ impl CoordinatorState {
         if !self.record.terms.verifies {
             self.stage_traits.iter().zip(0..).for_each(|(traits, at)| job.describe_stage(StageId(at), traits));
         }
-        if self.task_runners.is_some() {
+        if self.is_rust() {
             job.expect_impure_tasks();
         }
         job.set_patience(self.patience());
@@ -332,7 +332,7 @@ impl CoordinatorState {
             job.allow_answer_stream();
         }
         if self.has_cached_scans() {
-            self.scan_keys = match self.task_runners {
+            self.scan_keys = match self.work.as_rust() {
                 Some(_) => plan.stages.iter().map(key_of_chunks).collect(),
                 None => self.stages.iter().map(|(id, ..)| *id).collect(),
             };

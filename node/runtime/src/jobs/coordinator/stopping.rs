@@ -33,7 +33,7 @@ impl CoordinatorState {
     pub(super) fn peer_stops(&mut self, waiter: oneshot::Sender<()>) -> Vec<Action> {
         let is_ending = matches!(self.phase, CoordinatorPhase::Ended(_)) || self.interruption.is_some();
         // The program that reads the results stops with its peer, and cannot ask for them again.
-        let loses_reader = self.task_runners.is_some()
+        let loses_reader = self.is_rust()
             && self.record.options.request_id.is_none()
             && self.record.epoch == 0
             && self.delivery.has_begun()

@@ -119,14 +119,3 @@ impl CoordinatorState {
         vec![wait]
     }
 }
-
-impl Jobs {
-    /// The name and short id of a peer, for messages.
-    pub(super) fn describe_peer(&self, peer: PeerId) -> String {
-        let name = match peer == self.me {
-            true => Some(self.info().name.clone()),
-            false => self.members.look(|table| Some(table.entries.get(&peer)?.info.as_ref()?.name.clone())),
-        };
-        format!("{} ({})", name.as_deref().unwrap_or("unnamed"), peer.short())
-    }
-}

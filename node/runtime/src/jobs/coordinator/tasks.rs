@@ -169,7 +169,7 @@ impl CoordinatorState {
     pub(super) fn terms(&self) -> TaskTerms {
         let plan = if let JobProgress::Running { number, .. } = self.record.progress { number } else { 0 };
         let (epoch, priority) = (self.record.epoch, self.record.options.priority);
-        TaskTerms { epoch, plan, priority, runs_programs: self.runs_programs(), is_rust: self.work.as_rust().is_some() }
+        TaskTerms { epoch, plan, priority, runs_programs: self.runs_programs(), is_rust: self.is_rust() }
     }
 
     pub(super) fn run(&mut self, output: OutputId, peer: PeerId, inputs: PinnedInputs) -> Result<()> {
@@ -284,7 +284,7 @@ impl CoordinatorState {
                 self.report(Event::Failed { output, peer, error: Error::Busy { peer, retry_after_ms } })
             }
             Err(error) => {
-                let error = if self.task_runners.is_some() { name_peer_in(error, &self.name_of(peer)) } else { error };
+                let error = if self.is_rust() { name_peer_in(error, &self.name_of(peer)) } else { error };
                 self.warn_of_failure(output, peer, None, &error);
                 self.report(Event::Failed { output, peer, error })
             }

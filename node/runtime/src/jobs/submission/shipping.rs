@@ -92,8 +92,8 @@ impl Jobs {
         let Some(shipment) = work.shipment() else { return Ok(()) };
         // A worker's calls into the mesh have the rights of its peer.
         caller.check_admin("run shipped Rust code")?;
-        self.recheck_refusals(shipment).await;
-        let survey = self.await_fitness(shipment).await;
+        self.capabilities.recheck_refusals(shipment).await;
+        let survey = self.capabilities.await_fitness(shipment).await;
         if !survey.is_refused() {
             return Ok(());
         }
@@ -103,7 +103,7 @@ impl Jobs {
         {
             return Ok(());
         }
-        Err(self.no_fit_peer(shipment, &survey))
+        Err(self.capabilities.no_fit_peer(shipment, &survey))
     }
 
     /// Keeps the code of a recorded job until its end, even across a restart of the whole mesh.

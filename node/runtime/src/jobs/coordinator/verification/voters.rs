@@ -68,7 +68,7 @@ impl CoordinatorState {
 
     /// A peer's name and id, as `shoal status` lists them.
     pub(crate) fn name_of(&self, peer: PeerId) -> String {
-        self.jobs.describe_peer(peer)
+        self.jobs.capabilities.describe_peer(peer)
     }
 
     pub(super) fn names_of(&self, peers: impl Iterator<Item = PeerId>) -> String {

@@ -9,8 +9,9 @@ use shoal_cluster::common::lock;
 use shoal_messages::{Capability, Request, Response, release_of};
 use shoal_types::{Error, ErrorClass, Fitness, PeerId, Shipment};
 
-use crate::capabilities::executors::Executor;
-use crate::jobs::Jobs;
+use super::KnownCapabilities;
+use super::executors::Executor;
+use super::runners::RunnerSurvey;
 
 /// The pauses before a peer is asked again: after a lasting reason, and after a failure that may pass.
 const UNFIT_PAUSE: Duration = Duration::from_secs(30);
@@ -46,34 +47,12 @@ struct Answer {
     ask_at: Option<Duration>,
 }
 
-/// The live peers that might run a shipment, by what is known of them.
-#[derive(Default, PartialEq)]
-pub(crate) struct FitnessSurvey {
-    pub(super) ready: BTreeMap<PeerId, Executor>,
-    pub(super) preparing: Vec<PeerId>,
-    pub(super) unfit: BTreeMap<PeerId, Error>,
-    /// Whether a peer that was ready is no longer live.
-    misses_fit_peer: bool,
-}
-
-impl FitnessSurvey {
-    /// Whether all peers have given a lasting reason.
-    pub(crate) fn is_refused(&self) -> bool {
-        self.ready.is_empty() && self.preparing.is_empty() && !self.unfit.is_empty() && !self.may_improve()
-    }
-
-    /// Whether a peer may become ready without any change of its configuration.
-    pub(super) fn may_improve(&self) -> bool {
-        self.misses_fit_peer || self.unfit.values().any(|error| error.class() == ErrorClass::Retry)
-    }
-}
-
-impl Jobs {
+impl KnownCapabilities {
     /// Returns what is known now, and sends the questions that are due.
-    pub(super) fn survey_fitness(self: &Arc<Self>, shipment: &Arc<Shipment>) -> FitnessSurvey {
-        let ready = self.capabilities.peers_with(&Capability::shipment(&shipment.id));
-        let mut survey = FitnessSurvey { ready, unfit: self.engines_of_other_releases(), ..Default::default() };
-        for (peer, executor) in self.capabilities.peers_with(&Capability::engine()) {
+    pub(super) fn survey_fitness(self: &Arc<Self>, shipment: &Arc<Shipment>) -> RunnerSurvey {
+        let ready = self.peers_with(&Capability::shipment(&shipment.id));
+        let mut survey = RunnerSurvey { ready, unfit: self.engines_of_other_releases(), ..Default::default() };
+        for (peer, executor) in self.peers_with(&Capability::engine()) {
             match self.shipment_fitness(peer, executor.incarnation, shipment) {
                 Fitness::Ready { .. } => _ = survey.ready.insert(peer, executor),
                 Fitness::Unfit(error) => _ = survey.unfit.insert(peer, error),
@@ -88,7 +67,7 @@ impl Jobs {
     }
 
     /// Waits briefly for the first answers about a shipment. The quickest peer would otherwise get all tasks.
-    pub(crate) async fn await_fitness(self: &Arc<Self>, shipment: &Arc<Shipment>) -> FitnessSurvey {
+    pub(crate) async fn await_fitness(self: &Arc<Self>, shipment: &Arc<Shipment>) -> RunnerSurvey {
         let began = self.ports.clock.now();
         loop {
             let survey = self.survey_fitness(shipment);
@@ -114,16 +93,11 @@ impl Jobs {
             }
             self.remember_fitness(peer, executor.incarnation, shipment, fitness);
         };
-        join_all(self.capabilities.peers_with(&Capability::engine()).into_iter().map(ask)).await;
+        join_all(self.peers_with(&Capability::engine()).into_iter().map(ask)).await;
     }
 
     /// Returns the latest answer of this incarnation of a peer, and asks it in the background if that is due.
-    pub(crate) fn shipment_fitness(
-        self: &Arc<Self>,
-        peer: PeerId,
-        incarnation: u64,
-        shipment: &Arc<Shipment>,
-    ) -> Fitness {
+    fn shipment_fitness(self: &Arc<Self>, peer: PeerId, incarnation: u64, shipment: &Arc<Shipment>) -> Fitness {
         let now = self.ports.clock.now();
         let mut all = lock(&self.shipment_answers.0);
         if !all.contains_key(&shipment.id) {
@@ -137,18 +111,18 @@ impl Jobs {
             *answer = unasked();
         }
         if answer.ask_at.take_if(|at| *at <= now).is_some() {
-            let jobs = self.clone();
+            let known = self.clone();
             let shipment = shipment.clone();
             self.spawn("shipment fitness", async move {
-                let fitness = jobs.ask_shipment_fitness(peer, &shipment).await;
-                jobs.remember_fitness(peer, incarnation, &shipment, fitness);
+                let fitness = known.ask_shipment_fitness(peer, &shipment).await;
+                known.remember_fitness(peer, incarnation, &shipment, fitness);
             });
         }
         answer.fitness.clone()
     }
 
     /// Asks a peer, perhaps this one. A peer that is not reached is unfit with an error that may pass.
-    pub(crate) async fn ask_shipment_fitness(self: &Arc<Self>, peer: PeerId, shipment: &Arc<Shipment>) -> Fitness {
+    async fn ask_shipment_fitness(self: &Arc<Self>, peer: PeerId, shipment: &Arc<Shipment>) -> Fitness {
         match self.call(peer, Request::ShipmentFitness { shipment: shipment.clone() }).await {
             Ok(Response::Fitness(fitness)) => fitness,
             Ok(_) => Fitness::Unfit(self.unexpected("a question about a shipment")),
@@ -157,7 +131,7 @@ impl Jobs {
     }
 
     /// The error of a job that no peer can run. It gives each reason once.
-    pub(crate) fn no_fit_peer(&self, shipment: &Shipment, survey: &FitnessSurvey) -> Error {
+    pub(crate) fn no_fit_peer(&self, shipment: &Shipment, survey: &RunnerSurvey) -> Error {
         let what = format!("no peer can run the shipped program '{}'", shipment.program);
         if survey.unfit.is_empty() {
             let hint = "start one with: shoal up --allow-exec; or run the tasks here with Tasks::also_in_process";
