@@ -62,7 +62,7 @@ pub(crate) fn run<T, F: Future<Output = T>>(main: impl FnOnce(Arc<Idle>) -> F) -
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
+    use parking_lot::Mutex;
 
     use super::*;
 
@@ -75,20 +75,20 @@ mod tests {
             let task = seen.clone();
             tokio::spawn(async move {
                 for n in 0..100 {
-                    task.lock().unwrap().push(n);
+                    task.lock().push(n);
                     tokio::task::yield_now().await;
                 }
                 woken.await.unwrap();
-                task.lock().unwrap().push(200);
+                task.lock().push(200);
             });
             idle.reached().await;
-            seen.lock().unwrap().push(100);
+            seen.lock().push(100);
             wake.send(()).unwrap();
             idle.reached().await;
-            seen.lock().unwrap().push(300);
+            seen.lock().push(300);
         })
         .unwrap();
         let expected: Vec<i32> = (0..=100).chain([200, 300]).collect();
-        assert_eq!(*log.lock().unwrap(), expected);
+        assert_eq!(*log.lock(), expected);
     }
 }

@@ -8,10 +8,11 @@ mod renewal;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::Inbound;
 use shoal_runtime::Peer;
 use shoal_types::{PeerId, PeerInfo, Secrets};
@@ -88,7 +89,7 @@ impl Incarnation {
     }
 
     fn tasks(&self) -> MutexGuard<'_, Tasks> {
-        self.tasks.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tasks.lock()
     }
 
     /// Runs a task that ends with this life, at the latest.

@@ -1,10 +1,10 @@
 //! The checks can fail: a swarm finds each bug that can be planted, by an
 //! invariant that is there for it, and what it finds is not there without the bug.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread;
 
+use parking_lot::Mutex;
 use shoal_runtime::{InjectedBug, InjectedMemberBug};
 
 use crate::report::Report;
@@ -208,7 +208,7 @@ fn for_each_bug<T: Send>(work: impl Fn(Bug) -> T + Sync) -> Vec<(Bug, T)> {
             let work = || {
                 while let Some(bug) = bugs.get(next.fetch_add(1, Relaxed)) {
                     let result = work(*bug);
-                    done.lock().unwrap().push((*bug, result));
+                    done.lock().push((*bug, result));
                 }
             };
             thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, work).unwrap();

@@ -1,5 +1,5 @@
+use parking_lot::Mutex;
 use shoal_ports::Rng;
-use std::sync::{Mutex, PoisonError};
 
 /// A small seeded generator (xorshift64*, Vigna 2014): not for secrets.
 #[derive(Debug, Clone)]
@@ -84,7 +84,7 @@ impl RngPort {
 
 impl Rng for RngPort {
     fn next_u64(&self) -> u64 {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).next_u64()
+        self.0.lock().next_u64()
     }
 }
 

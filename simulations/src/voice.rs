@@ -5,8 +5,9 @@
 
 use std::collections::VecDeque;
 use std::fmt::{self, Write};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use tracing::field::{Field, Visit};
 use tracing::span;
 use tracing::{Dispatch, Event, Level, Metadata, Subscriber};
@@ -26,7 +27,7 @@ pub(crate) struct Voice(Arc<Mutex<VecDeque<Entry>>>);
 
 impl Voice {
     fn lines(&self) -> MutexGuard<'_, VecDeque<Entry>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Takes what is logged on this thread from here on, until what comes back

@@ -1,8 +1,10 @@
 //! How far a run is, seen from outside, and a way to end it early.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use crate::host::HostId;
 use crate::report::{OperationFailure, RunCosts, SiteTraffic};
@@ -93,29 +95,29 @@ impl Watch {
 
     /// What the lines of the scenario's sites have carried, once the run has ended.
     pub fn site_traffic(&self) -> Vec<SiteTraffic> {
-        self.seen.sites.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.seen.sites.lock().clone()
     }
 
     /// Why the operations of clients failed, once the run has ended. The most frequent cause comes first.
     pub fn operation_failures(&self) -> Vec<OperationFailure> {
-        self.seen.failures.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.seen.failures.lock().clone()
     }
 
     /// The messages between peers by kind, and the records that they have scanned, once the run has ended.
     pub fn costs(&self) -> RunCosts {
-        self.seen.costs.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.seen.costs.lock().clone()
     }
 
     pub(crate) fn set_costs(&self, costs: RunCosts) {
-        *self.seen.costs.lock().unwrap_or_else(PoisonError::into_inner) = costs;
+        *self.seen.costs.lock() = costs;
     }
 
     pub(crate) fn set_operation_failures(&self, failures: Vec<OperationFailure>) {
-        *self.seen.failures.lock().unwrap_or_else(PoisonError::into_inner) = failures;
+        *self.seen.failures.lock() = failures;
     }
 
     pub(crate) fn set_site_traffic(&self, traffic: Vec<SiteTraffic>) {
-        *self.seen.sites.lock().unwrap_or_else(PoisonError::into_inner) = traffic;
+        *self.seen.sites.lock() = traffic;
     }
 
     pub(crate) fn begin_liveness_check(&self) {

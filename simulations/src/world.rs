@@ -9,12 +9,13 @@ mod verdict;
 mod tests;
 
 use std::future::Future;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_types::PeerMap;
 
 use crate::heap::{EventHeap, EventKey};
@@ -116,7 +117,7 @@ impl World {
 
     /// The state. Nothing that may call back into the world is called while it is held.
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     /// Virtual time since the beginning.

@@ -26,9 +26,10 @@ mod view;
 mod view_binding;
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::{Mutex, MutexGuard};
 use shoal_delta::{DeltaLog, Snapshot, walk_folder};
 use shoal_ports::{LiveStore, Planning, StoredFile, TableFile, TableStore};
 use shoal_sql::{INFORMATION_SCHEMA, Session, TEMPORARY_SCHEMA, TableName, ViewBody};
@@ -144,7 +145,7 @@ impl<'a> Catalog<'a> {
     pub(crate) async fn live(&self, name: &str) -> Result<Option<Arc<Live>>> {
         let store = self.planning.live_store().filter(|_| name.contains('/') && !is_remote_url(name));
         let Some(store) = store.filter(|_| !self.is_overridden(name)) else { return Ok(None) };
-        let seen = || self.seen_live.lock().unwrap_or_else(PoisonError::into_inner);
+        let seen = || self.seen_live.lock();
         if let Some(live) = seen().get(name) {
             return Ok(live.clone());
         }
@@ -189,7 +190,7 @@ impl<'a> Catalog<'a> {
     }
 
     fn seen(&self) -> MutexGuard<'_, HashMap<String, Option<CatalogEntry>>> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.seen.lock()
     }
 
     /// Makes the next look-up of a folder see what the statement itself has done to it.

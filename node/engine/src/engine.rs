@@ -8,7 +8,7 @@ pub(crate) mod version;
 
 use std::collections::VecDeque;
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use arrow::ipc::CompressionType;
@@ -17,6 +17,7 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::execution::cache::default_cache::DefaultCache;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
+use parking_lot::Mutex;
 use shoal_arrow::cancellation::{Cancellation, cancel_spawned_tasks, cancellable};
 use shoal_database::DatabaseAccess;
 use shoal_exec::exchange::{OutputSelection, SpillDir, TaskOutputs, is_quick_to_serve, output_frames};
@@ -179,7 +180,7 @@ impl Engine {
         let known = |fragments: &VecDeque<(FragmentId, Arc<Fragment>)>| {
             fragments.iter().find(|(known, _)| *known == id).map(|(_, fragment)| Arc::clone(fragment))
         };
-        if let Some(fragment) = known(&self.fragments.lock().unwrap_or_else(PoisonError::into_inner)) {
+        if let Some(fragment) = known(&self.fragments.lock()) {
             return Ok(fragment);
         }
         if FragmentId::of(bytes) != id {
@@ -194,7 +195,7 @@ impl Engine {
         if bytes.len() > CACHED_FRAGMENT_BYTES_MAX {
             return Ok(fragment);
         }
-        let mut fragments = self.fragments.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut fragments = self.fragments.lock();
         fragments.push_back((id, Arc::clone(&fragment)));
         while fragments.len() > self.worker.planner.config.fragment_cache_entries {
             fragments.pop_front();

@@ -1,8 +1,9 @@
 //! Lends the guard and the credentials of remote data to the engine's connections to databases.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use shoal_engine::{DatabaseAccess, DatabaseRoute, PostgresSources};
 use shoal_remote::Dialer;
 use shoal_runtime::Peer;
@@ -28,7 +29,7 @@ impl GuardedDatabases {
         loop {
             let (version, new) = peer.secrets();
             {
-                let mut known = self.secrets.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut known = self.secrets.lock();
                 if known.current != new.current {
                     *known = Secrets { previous: Some(known.current.clone()), ..new };
                 }
@@ -51,6 +52,6 @@ impl DatabaseAccess for GuardedDatabases {
     }
 
     fn secrets(&self) -> Vec<SecretText> {
-        self.secrets.lock().unwrap_or_else(PoisonError::into_inner).admitting().cloned().collect()
+        self.secrets.lock().admitting().cloned().collect()
     }
 }

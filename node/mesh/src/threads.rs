@@ -1,12 +1,13 @@
 //! A thread for each running function, so that none delays the peer and none keeps the process from ending.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
 use futures::future::{self, BoxFuture, FutureExt};
+use parking_lot::{Condvar, Mutex};
 use shoal_runtime::WAITERS_PER_SLOT;
 use shoal_tasks::TaskThreads;
 use shoal_types::{Error, PeerId, Result};
@@ -99,12 +100,12 @@ struct Waiting {
 
 impl IdleThreads {
     fn keep(&self, threads: usize) {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).threads_kept = threads;
+        self.waiting.lock().threads_kept = threads;
     }
 
     /// Starts the work at once: on an idle thread, or else on a new one.
     fn run(self: &Arc<Self>, work: Work) -> std::io::Result<()> {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.waiting.lock();
         if waiting.threads > waiting.work.len() {
             waiting.work.push_back(work);
             drop(waiting);
@@ -118,11 +119,10 @@ impl IdleThreads {
     }
 
     fn next(&self) -> Option<Work> {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.waiting.lock();
         waiting.threads += 1;
         loop {
-            let woken = self.has_work.wait_timeout_while(waiting, IDLE_TIME_MAX, |waiting| waiting.work.is_empty());
-            (waiting, _) = woken.unwrap_or_else(PoisonError::into_inner);
+            self.has_work.wait_while_for(&mut waiting, |waiting| waiting.work.is_empty(), IDLE_TIME_MAX);
             if !waiting.work.is_empty() || waiting.threads > waiting.threads_kept {
                 break;
             }

@@ -1,8 +1,9 @@
 //! The open connections of a peer. PostgreSQL calls them backends, and knows each by a process id.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, MutexGuard};
 use shoal_types::{Caller, KeyId};
 use tokio::sync::watch;
 
@@ -68,7 +69,7 @@ impl Backends {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, Arc<Entry>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

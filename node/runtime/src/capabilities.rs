@@ -10,10 +10,10 @@ pub(crate) mod task_builds;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::subscriber::Subscriber;
 use shoal_cluster::common::watch::Watch;
@@ -110,7 +110,7 @@ impl KnownCapabilities {
         if self.builds().of(version).is_some() || !self.is_own_release(version) {
             return;
         }
-        if !lock(&self.asked).insert((peer, version.clone())) {
+        if !self.asked.lock().insert((peer, version.clone())) {
             return;
         }
         let (known, version) = (self.clone(), version.clone());
@@ -130,7 +130,7 @@ impl KnownCapabilities {
                     break;
                 }
             }
-            lock(&known.asked).remove(&(peer, version));
+            known.asked.lock().remove(&(peer, version));
         });
     }
 

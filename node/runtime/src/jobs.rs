@@ -23,15 +23,15 @@ pub(crate) mod worker;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use ractor::{ActorCell, ActorId, ActorRef, ActorRuntime, call};
 use shoal_budget::{Account, Charge, Purpose};
 use shoal_cluster::common::actor_handle::ActorHandle;
 use shoal_cluster::common::gauge::{Gauge, Level};
-use shoal_cluster::common::lock;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::subscriber::Subscriber;
 use shoal_job::Relay;
@@ -184,7 +184,7 @@ struct JobStartGuard<'a>(&'a Jobs, JobId);
 
 impl Drop for JobStartGuard<'_> {
     fn drop(&mut self) {
-        lock(&self.0.inner).starting.remove(&self.1);
+        self.0.inner.lock().starting.remove(&self.1);
     }
 }
 
@@ -231,7 +231,7 @@ impl Jobs {
     }
 
     pub(crate) fn gauges(&self) -> Vec<Gauge> {
-        let (bounds, inner) = (&self.config.bounds, lock(&self.inner));
+        let (bounds, inner) = (&self.config.bounds, self.inner.lock());
         vec![
             Gauge::new("running jobs", inner.queue.admitted(), bounds.running_jobs.max(inner.queue.highest_limit())),
             Gauge::new("queued jobs", inner.queue.waiting(), QUEUED_JOBS_MAX),
@@ -250,7 +250,7 @@ impl Jobs {
             }
         }
         let now_ms = self.ports.clock.wall_ms();
-        for JobEnding { details, .. } in lock(&self.inner).finished.iter().map(Arc::as_ref) {
+        for JobEnding { details, .. } in self.inner.lock().finished.iter().map(Arc::as_ref) {
             if !is_expired(details, now_ms) {
                 summaries.insert(details.summary.id, without_events(&details.summary));
             }
@@ -272,7 +272,7 @@ impl Jobs {
     }
 
     pub(crate) fn standing(&self, job: JobId) -> JobStanding {
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         if inner.running.contains_key(&job) || inner.starting.contains(&job) {
             JobStanding::Runs
         } else if inner.finished.iter().any(|ending| ending.details.summary.id == job) {
@@ -314,13 +314,13 @@ impl Jobs {
 
     /// Removes the job of a coordinator that has crashed. Returns whether there was one.
     pub(crate) fn crashed(&self, actor: ActorId) -> bool {
-        let job = lock(&self.inner).running.iter().find(|(_, job)| job.actor.get_id() == actor).map(|(id, _)| *id);
+        let job = self.inner.lock().running.iter().find(|(_, job)| job.actor.get_id() == actor).map(|(id, _)| *id);
         job.inspect(|job| self.remove_coordinator(*job)).is_some()
     }
 
     /// The jobs that have a coordinator here.
     pub(crate) fn coordinated(&self) -> Vec<JobId> {
-        lock(&self.inner).running.keys().copied().collect()
+        self.inner.lock().running.keys().copied().collect()
     }
 
     /// The coordinators, in the order of their jobs.
@@ -329,20 +329,20 @@ impl Jobs {
     }
 
     fn running_actors(&self) -> Vec<ActorRef<CoordinatorMsg>> {
-        lock(&self.inner).running.values().map(|job| job.actor.clone()).collect()
+        self.inner.lock().running.values().map(|job| job.actor.clone()).collect()
     }
 
     fn coordinator_of(&self, job: JobId) -> Option<ActorRef<CoordinatorMsg>> {
-        lock(&self.inner).running.get(&job).map(|job| job.actor.clone())
+        self.inner.lock().running.get(&job).map(|job| job.actor.clone())
     }
 
     fn ending_of(&self, job: JobId) -> Option<Arc<JobEnding>> {
-        lock(&self.inner).finished.iter().rfind(|ending| ending.details.summary.id == job).cloned()
+        self.inner.lock().finished.iter().rfind(|ending| ending.details.summary.id == job).cloned()
     }
 
     /// A fragment of a job that this peer coordinates, and the peer from which `asker` had better fetch it.
     fn fragment(&self, job: JobId, fragment: FragmentId, asker: PeerId) -> Option<(Bytes, Option<PeerId>)> {
-        let running = &mut lock(&self.inner).running;
+        let running = &mut self.inner.lock().running;
         let (bytes, relay) = running.get_mut(&job)?.fragments.get_mut(&fragment)?;
         Some((bytes.clone(), relay.refer(asker, bytes.len())))
     }
@@ -378,7 +378,7 @@ impl Jobs {
         if record.options.is_detached {
             self.detached_jobs_of(record).charge(request_bytes(record))?;
         }
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         match inner.running.len() + inner.starting.len() < self.config.bounds.running_jobs + QUEUED_JOBS_MAX {
             true => Ok(()),
             false => Err(Error::Busy { peer: self.me, retry_after_ms: 1_000 }),
@@ -391,7 +391,7 @@ impl Jobs {
 
     /// `None` if the job starts or runs here already.
     fn mark_starting(&self, job: JobId) -> Option<JobStartGuard<'_>> {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         (!inner.running.contains_key(&job) && inner.starting.insert(job)).then(|| JobStartGuard(self, job))
     }
 
@@ -407,7 +407,7 @@ impl Jobs {
             charge
         });
         // It may finish at once, and must be registered before that.
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         let (actor, _) = ActorRuntime::spawn_linked_instant(None, Coordinator, (start, submitter), supervisor)
             .map_err(|error| Error::bug(format!("a coordinator does not start: {error}")))?;
         inner.running.insert(
@@ -424,33 +424,33 @@ impl Jobs {
     }
 
     fn set_fragments(&self, job: JobId, fragments: BTreeMap<FragmentId, Bytes>) {
-        if let Some(running) = lock(&self.inner).running.get_mut(&job) {
+        if let Some(running) = self.inner.lock().running.get_mut(&job) {
             running.fragments = fragments.into_iter().map(|(id, bytes)| (id, (bytes, Relay::default()))).collect();
         }
     }
 
     fn add_fragment(&self, job: JobId, bytes: Bytes) -> FragmentId {
         let id = FragmentId::of(&bytes);
-        if let Some(running) = lock(&self.inner).running.get_mut(&job) {
+        if let Some(running) = self.inner.lock().running.get_mut(&job) {
             running.fragments.insert(id, (bytes, Relay::default()));
         }
         id
     }
 
     fn jobs_ahead_of(&self, job: JobId) -> usize {
-        lock(&self.inner).queue.ahead_of(job)
+        self.inner.lock().queue.ahead_of(job)
     }
 
     /// A job needs its place no longer: the next one gets it.
     fn leave_queue(&self, job: JobId) {
-        let inner = &mut *lock(&self.inner);
+        let inner = &mut *self.inner.lock();
         if let Some(next) = inner.queue.leave(job).and_then(|next| inner.running.get(&next)) {
             let _ = next.actor.cast(CoordinatorMsg::Admitted);
         }
     }
 
     fn remember(&self, ending: Arc<JobEnding>) {
-        let inner = &mut *lock(&self.inner);
+        let inner = &mut *self.inner.lock();
         if inner.finished.len() >= self.config.bounds.finished_jobs {
             inner.finished.pop_front();
         }
@@ -459,12 +459,12 @@ impl Jobs {
 
     /// Forgets the end of a job: another coordinator goes on, or the job was removed.
     pub(crate) fn disown(&self, job: JobId) {
-        lock(&self.inner).finished.retain(|ending| ending.details.summary.id != job);
+        self.inner.lock().finished.retain(|ending| ending.details.summary.id != job);
     }
 
     fn remove_coordinator(&self, job: JobId) {
         self.leave_queue(job);
-        lock(&self.inner).running.remove(&job);
+        self.inner.lock().running.remove(&job);
     }
 }
 

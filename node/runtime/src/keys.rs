@@ -10,12 +10,12 @@ mod store;
 
 use std::net::IpAddr;
 use std::ops::Deref;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::background;
-use shoal_cluster::common::lock;
 use shoal_cluster::common::node::Node;
 use shoal_objects::metadata::Metadata;
 use shoal_objects::objects::Objects;
@@ -138,7 +138,7 @@ impl Keys {
 
     /// Counts a wrong key, and waits out its penalty.
     pub(crate) async fn slow_down(&self, source: Option<IpAddr>) {
-        let (count, delay) = lock(&self.penalty).count(self.ports.clock.now());
+        let (count, delay) = self.penalty.lock().count(self.ports.clock.now());
         // A flood of wrong keys must not fill the log.
         if count.is_power_of_two() {
             audit::wrong_key(source, count);
@@ -157,14 +157,14 @@ impl Keys {
 
     async fn find(&self, id: KeyId) -> Result<Option<StoredKey>> {
         {
-            let known = lock(&self.known);
+            let known = self.known.lock();
             if let Some(stored) = known.table.keys.get(&id).filter(|_| known.is_usable(self.ports.clock.now())) {
                 return Ok(Some(stored.clone()));
             }
         }
         self.first_use.notify_one();
         self.refresh().await;
-        let known = lock(&self.known);
+        let known = self.known.lock();
         match (known.table.keys.get(&id), &known.failure) {
             (found, None) => Ok(found.cloned()),
             (Some(stored), Some(failure)) if failure.class() == ErrorClass::Retry => Ok(Some(stored.clone())),
@@ -174,17 +174,17 @@ impl Keys {
 
     /// Returns once a read has ended that began after this call.
     async fn refresh(&self) {
-        let begun_before = lock(&self.known).reads_begun;
+        let begun_before = self.known.lock().reads_begun;
         let _reading = self.reading.lock().await;
-        let (table, last_at) = match &*lock(&self.known) {
+        let (table, last_at) = match &*self.known.lock() {
             known if known.reads_ended > begun_before => return,
             known => (known.table.clone(), known.read_at),
         };
         self.ports.clock.sleep((last_at + READ_GAP).saturating_sub(self.ports.clock.now())).await;
-        lock(&self.known).reads_begun += 1;
+        self.known.lock().reads_begun += 1;
         let read_at = self.ports.clock.now();
         let read = self.read_unless(table).await;
-        let known = &mut *lock(&self.known);
+        let known = &mut *self.known.lock();
         (known.reads_ended, known.read_at) = (known.reads_begun, read_at);
         match background::record_round(read) {
             Ok(table) => (known.table, known.failure) = (table, None),

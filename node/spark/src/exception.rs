@@ -3,8 +3,9 @@
 mod classes;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use prost::Message;
 use shoal_runtime::Peer;
 use shoal_spark_plan::error_class;
@@ -12,7 +13,6 @@ use shoal_types::Error;
 use tonic::{Code, Status};
 use uuid::Uuid;
 
-use crate::lock;
 use crate::messages::errors::{Detail, ErrorDetails, ErrorInfo, RpcStatus};
 
 /// A status travels in headers, of which clients take 8 KiB. They hold the message twice, once percent-encoded.
@@ -30,11 +30,11 @@ pub(crate) struct LongErrors(Mutex<VecDeque<(String, ErrorDetails)>>);
 
 impl LongErrors {
     pub(crate) fn find(&self, id: &str) -> Option<ErrorDetails> {
-        lock(&self.0).iter().find(|(kept, _)| kept == id).map(|(_, details)| details.clone())
+        self.0.lock().iter().find(|(kept, _)| kept == id).map(|(_, details)| details.clone())
     }
 
     fn keep(&self, details: ErrorDetails) -> String {
-        let (id, mut kept) = (Uuid::new_v4().to_string(), lock(&self.0));
+        let (id, mut kept) = (Uuid::new_v4().to_string(), self.0.lock());
         kept.truncate(KEPT_MAX - 1);
         kept.push_front((id.clone(), details));
         id

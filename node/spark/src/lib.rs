@@ -32,7 +32,6 @@ mod streaming;
 mod tables;
 mod title;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::Router;
@@ -68,8 +67,4 @@ pub fn limits() -> Limits {
         stall_max: Duration::from_secs(6 * 60 * 60),
         ..Limits::default()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -8,11 +8,12 @@
 
 use std::collections::VecDeque;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt};
+use parking_lot::Mutex;
 use prost::Message;
 use shoal_budget::{Account, Charge, FREE_BYTES, Purpose};
 use shoal_spark_plan::spark_error;
@@ -21,7 +22,6 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::cursor::{Cursor, add_request};
-use crate::lock;
 use crate::messages::Empty;
 use crate::messages::execute::{ExecutePlanRequest, ExecutePlanResponse};
 
@@ -88,8 +88,8 @@ pub(crate) struct Resumption {
 impl Responder {
     /// Waits until the client has room.
     pub(crate) async fn send(&self, response: ExecutePlanResponse) -> Result<()> {
-        if *lock(&self.skipped) != self.received {
-            let mut skipped = lock(&self.skipped);
+        if *self.skipped.lock() != self.received {
+            let mut skipped = self.skipped.lock();
             skipped.advance(&response);
             let may_match = skipped.responses < self.received.responses || *skipped == self.received;
             return if may_match { Ok(()) } else { Err(answer_changed()) };
@@ -101,7 +101,7 @@ impl Responder {
     /// The first long response may be refused. An answer that has begun is not.
     fn charge_rows(&self, response: &ExecutePlanResponse) -> Result<()> {
         let bytes = response.arrow_batch.as_ref().map_or(0, |batch| batch.data.len());
-        let (mut charge, held_bytes) = (lock(&self.charge), HELD_RESPONSES * bytes);
+        let (mut charge, held_bytes) = (self.charge.lock(), HELD_RESPONSES * bytes);
         match charge.bytes() {
             _ if bytes <= FREE_BYTES => {}
             0 => charge.resize(held_bytes)?,
@@ -131,7 +131,7 @@ impl Operation {
         let work = interrupted.clone().run_until_cancelled_owned(work);
         tokio::spawn(async move {
             let outcome = match work.await {
-                Some(Ok(Ok(()))) if *lock(&skipped) != received => Err(answer_changed()),
+                Some(Ok(Ok(()))) if *skipped.lock() != received => Err(answer_changed()),
                 Some(Ok(outcome)) => outcome,
                 Some(Err(_)) => Err(Error::bug("a request of Spark broke off")),
                 None => Err(Error::Cancelled),
@@ -156,7 +156,7 @@ impl Operation {
 
     /// Reads the responses after the one of this id, or all. An earlier reader ends.
     pub(crate) fn read(self: &Arc<Self>, after: Option<&str>) -> Result<BoxStream<'static, Response>> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let next = after.map_or(Some(0), |id| Some(Cursor::after(id)?.responses));
         let next = next.filter(|next| (state.first..=state.end()).contains(next)).ok_or_else(position_lost)?;
         std::mem::take(&mut state.reader).cancel();
@@ -172,12 +172,12 @@ impl Operation {
     }
 
     pub(crate) fn is_under_way(&self) -> bool {
-        !self.interrupted.is_cancelled() && !lock(&self.state).is_over
+        !self.interrupted.is_cancelled() && !self.state.lock().is_over
     }
 
     /// Forgets the responses up to the one of this id.
     pub(crate) fn release_until(&self, id: &str) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let received = Cursor::after(id).unwrap_or_default().responses;
         while !state.is_remembered() && state.first < received && state.forget_first() {}
     }
@@ -187,21 +187,21 @@ impl Operation {
         self.interrupted.cancel();
         let mut unsent = self.unsent.lock().await;
         while let Some(response) = unsent.recv().await {
-            lock(&self.state).push(response);
+            self.state.lock().push(response);
         }
-        lock(&self.charge).force(0);
-        let mut state = lock(&self.state);
+        self.charge.lock().force(0);
+        let mut state = self.state.lock();
         (state.is_released, state.request) = (true, None);
         while !state.is_remembered() && state.forget_first() {}
     }
 
     pub(crate) fn is_released(&self) -> bool {
-        lock(&self.state).is_released
+        self.state.lock().is_released
     }
 
     /// Whether it is of no use to a client that sends its request again.
     pub(crate) fn is_forgotten(&self) -> bool {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         state.is_released && !state.is_remembered()
     }
 }
@@ -249,11 +249,11 @@ impl ResponseReader {
     async fn next(&mut self) -> Option<Response> {
         let Operation { unsent, state, .. } = &*self.operation;
         let mut unsent = self.replaced.run_until_cancelled(unsent.lock()).await?;
-        if self.next == lock(state).end() {
+        if self.next == state.lock().end() {
             let response = self.replaced.run_until_cancelled(unsent.recv()).await??;
-            lock(state).push(response);
+            state.lock().push(response);
         }
-        let state = lock(state);
+        let state = state.lock();
         let mut response = self.next.checked_sub(state.first).and_then(|at| state.sent.get(at as usize)).cloned();
         if let (Some(Ok(response)), Some(request)) = (&mut response, &state.request) {
             add_request(response, request);

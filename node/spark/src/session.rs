@@ -12,9 +12,10 @@ mod uploads;
 mod views;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use arrow::array::RecordBatch;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_spark_plan::{Expression, Plan, PythonFunction, RelationKind, Settings};
 use shoal_types::Result;
 use tokio::time::Instant;
@@ -36,7 +37,6 @@ use self::views::TemporaryViews;
 pub(crate) use self::views::{GLOBAL_DATABASE, TemporaryView, ViewName};
 use crate::cache::Caches;
 use crate::listings::Listing;
-use crate::lock;
 use crate::repeats::Commands;
 use crate::tables::PinnedVersion;
 
@@ -96,7 +96,7 @@ impl Session {
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, SessionState> {
-        lock(&self.state)
+        self.state.lock()
     }
 
     pub(crate) fn settings(&self) -> Settings {

@@ -1,11 +1,12 @@
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, StreamExt};
+use parking_lot::Mutex;
 use shoal_ports::{Clock, CommitSearch, Compute, Cutter, FrameStream, LiveCompute, Planning, TaskIo};
 use shoal_types::{
     Error, Format, FragmentId, JobId, JobPlan, OutputId, PeerId, Query, QuerySource, Result, StagePlan, StageTraits,
@@ -113,7 +114,7 @@ impl SimCompute {
 
     /// The fragment in `bytes`, decoded once for all tasks of its stage.
     fn fragment(&self, id: FragmentId, bytes: &Bytes) -> Result<Arc<Fragment>> {
-        let mut known = self.fragments.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.fragments.lock();
         if let Some((_, fragment)) = known.iter().find(|(known, _)| *known == id) {
             return Ok(fragment.clone());
         }

@@ -1,7 +1,8 @@
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use shoal_types::{Error, JobId, OutputId, Result};
 
 /// Jobs released lately are remembered, so that the output of a task that
@@ -55,14 +56,14 @@ impl Outputs {
     }
 
     pub(super) fn put(&self, id: OutputId, output: Output) {
-        let mut kept = self.lock();
+        let mut kept = self.kept.lock();
         if !kept.released.contains(&id.task.job) {
             kept.jobs.entry(id.task.job).or_default().insert(id, Arc::new(output));
         }
     }
 
     pub(super) fn get(&self, id: OutputId) -> Option<Arc<Output>> {
-        let kept = self.lock();
+        let kept = self.kept.lock();
         let outputs = kept.jobs.get(&id.task.job)?;
         if !self.mixes_attempts {
             return outputs.get(&id).cloned();
@@ -77,15 +78,15 @@ impl Outputs {
     }
 
     pub(super) fn remove(&self, id: OutputId) {
-        self.lock().jobs.entry(id.task.job).and_modify(|outputs| _ = outputs.remove(&id));
+        self.kept.lock().jobs.entry(id.task.job).and_modify(|outputs| _ = outputs.remove(&id));
     }
 
     pub(super) fn forget(&self, job: JobId) {
-        self.lock().jobs.remove(&job);
+        self.kept.lock().jobs.remove(&job);
     }
 
     pub(super) fn release(&self, job: JobId) {
-        let mut kept = self.lock();
+        let mut kept = self.kept.lock();
         if !kept.released.contains(&job) {
             kept.released.push_back(job);
             if kept.released.len() > RELEASED_JOBS_REMEMBERED {
@@ -98,10 +99,6 @@ impl Outputs {
     /// Jobs with outputs here, and how many bytes they have.
     pub(super) fn kept(&self) -> Vec<(JobId, u64)> {
         let bytes = |outputs: &BTreeMap<OutputId, Arc<Output>>| outputs.values().map(|output| output.bytes()).sum();
-        self.lock().jobs.iter().map(|(job, outputs)| (*job, bytes(outputs))).collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+        self.kept.lock().jobs.iter().map(|(job, outputs)| (*job, bytes(outputs))).collect()
     }
 }

@@ -1,7 +1,9 @@
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::luck::{Fate, Luck};
 use super::pages::{PAGE_BYTES, Pages, pages_of};
@@ -17,7 +19,7 @@ impl File {
     }
 
     pub(super) fn content(&self) -> MutexGuard<'_, Content> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,6 +1,7 @@
 use std::io;
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 
+use parking_lot::MutexGuard;
 use shoal_ports::{Disk, DiskFile};
 
 use super::SimDisk;

@@ -1,6 +1,7 @@
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use shoal_types::{PeerId, RoleChange};
 
@@ -88,7 +89,7 @@ impl Fault for Leave {
         }
         Some(Box::new(move |world| {
             for absence in absences {
-                let before = std::mem::replace(&mut *lock(&absence), Back::Over);
+                let before = std::mem::replace(&mut *absence.lock(), Back::Over);
                 if let Back::Away(undo) = before {
                     undo(world);
                 }
@@ -97,13 +98,9 @@ impl Fault for Leave {
     }
 }
 
-fn lock(absence: &Shared) -> std::sync::MutexGuard<'_, Back> {
-    absence.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Waits until a leaver is so far, and takes it away then.
 fn watch(world: &World, leave: Leave, host: HostId, peer: PeerId, within: Duration, absence: Shared) {
-    if !matches!(*lock(&absence), Back::Here) || world.state().hosts[host.index()].id != peer {
+    if !matches!(*absence.lock(), Back::Here) || world.state().hosts[host.index()].id != peer {
         return;
     }
     if stage(world, peer) >= leave.when {
@@ -124,7 +121,7 @@ fn stage(world: &World, peer: PeerId) -> Stage {
 
 fn be_away(world: &World, leave: &Leave, host: HostId, absence: Shared) {
     let is_up = world.state().hosts[host.index()].is_up();
-    if !is_up || !matches!(*lock(&absence), Back::Here) {
+    if !is_up || !matches!(*absence.lock(), Back::Here) {
         return;
     }
     let undo: Undo = match leave.by {
@@ -144,9 +141,9 @@ fn be_away(world: &World, leave: &Leave, host: HostId, absence: Shared) {
             Box::new(move |world| world.release(host))
         }
     };
-    *lock(&absence) = Back::Away(undo);
+    *absence.lock() = Back::Away(undo);
     world.after(leave.away.0, "leaver is back", move |world| {
-        let before = std::mem::replace(&mut *lock(&absence), Back::Over);
+        let before = std::mem::replace(&mut *absence.lock(), Back::Over);
         if let Back::Away(undo) = before {
             undo(world);
         }

@@ -1,7 +1,9 @@
 //! What the run looks like, once a virtual second.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::faults::Strike;
 use crate::report::{FaultMark, HostSpan, HostState, Sample};
@@ -29,7 +31,7 @@ impl Samples {
     }
 
     pub(super) fn collected(&self) -> MutexGuard<'_, Collected> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Takes a sample now and every second from now on.

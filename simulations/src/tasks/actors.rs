@@ -3,10 +3,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, try_join_all};
+use parking_lot::Mutex;
 use shoal_ports::Clock;
 use shoal_runtime::{ActorAnswer, ActorRequest, Peer};
 use shoal_tasks::{Actor, ActorClient, ActorRoute};
@@ -86,7 +87,7 @@ async fn run_client<A: Actor>(
 
 impl ActorRoute for Outside {
     fn ask(&self, request: ActorRequest) -> BoxFuture<'_, Result<ActorAnswer>> {
-        let mut random = Random::of(self.random.lock().unwrap_or_else(PoisonError::into_inner).next_u64(), &[]);
+        let mut random = Random::of(self.random.lock().next_u64(), &[]);
         async move {
             let ask = at_any_peer(&self.world, &mut random, async |peer: Peer| peer.ask_named_actor(request).await);
             let silence = self.sleep(SILENCE_MAX).map(|()| None);

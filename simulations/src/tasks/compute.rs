@@ -1,9 +1,10 @@
 //! Gives a simulated peer a user's tasks in the place of its engine.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
+use parking_lot::Mutex;
 use shoal_chunker::CutLimits;
 use shoal_mesh::Mesh;
 use shoal_mesh::host::{MeshLink, MeshParts};
@@ -30,7 +31,7 @@ struct VirtualThreads {
 
 impl TaskThreads for VirtualThreads {
     fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, Result<()>> {
-        let takes = self.random.lock().unwrap_or_else(PoisonError::into_inner).time_below(TASK_TIME_MAX);
+        let takes = self.random.lock().time_below(TASK_TIME_MAX);
         let spawner = self.spawner.clone();
         self.clock.sleep(takes).map(|()| lockstep::start(work, spawner)).boxed()
     }

@@ -2,8 +2,9 @@
 //!
 //! Like the machine's clock that it corrects, it is shared by the whole process. See `docs/design/time.md`.
 
-use std::sync::{PoisonError, RwLock};
 use std::time::{SystemTime, UNIX_EPOCH};
+
+use parking_lot::RwLock;
 
 /// The machine's clock has a finer resolution, so it is used while it is this close to the mesh time.
 const SAME_TIME_US: u64 = 500_000;
@@ -21,7 +22,7 @@ pub struct MeshReading {
 
 /// Follows the clock of a peer until `source` returns `None`. The latest of several sources is used.
 pub fn follow(source: impl Fn() -> Option<MeshReading> + Send + Sync + 'static) {
-    let mut sources = SOURCES.write().unwrap_or_else(PoisonError::into_inner);
+    let mut sources = SOURCES.write();
     sources.retain(|earlier| earlier().is_some());
     sources.push(Box::new(source));
 }
@@ -45,7 +46,7 @@ pub fn expiry_ms() -> u64 {
 }
 
 fn read_mesh() -> Option<MeshReading> {
-    SOURCES.read().unwrap_or_else(PoisonError::into_inner).iter().rev().find_map(|source| source())
+    SOURCES.read().iter().rev().find_map(|source| source())
 }
 
 fn machine_us() -> u64 {

@@ -1,11 +1,12 @@
 //! A peer's state about databases: its way to them, and the snapshots that it holds for jobs.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use datafusion::common::{Result as DfResult, internal_datafusion_err};
 use datafusion::prelude::SessionConfig;
+use parking_lot::Mutex;
 use shoal_ports::Planning;
 use shoal_types::{Error, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -49,7 +50,7 @@ impl Databases {
     /// Whether a job is planned again after an [`Error::WrongGuess`]; `None` if its notes are not about a snapshot.
     pub fn may_plan_again(&self, notes: &[u8]) -> Option<bool> {
         notes.starts_with(LOST_SNAPSHOT.as_bytes()).then(|| {
-            let mut losses = self.losses.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut losses = self.losses.lock();
             losses.push_front(notes.to_vec());
             losses.truncate(LOSSES_KEPT);
             losses.iter().filter(|known| *known == notes).count() <= REPLANS_MAX
@@ -68,7 +69,7 @@ impl Databases {
 
     /// Returns the one holder that a plan has for a server.
     pub(crate) fn holder_for(&self, planning: &Arc<dyn Planning>, server: &Server) -> Arc<SnapshotHolder> {
-        let mut holders = self.holders.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut holders = self.holders.lock();
         holders.retain(|holder| holder.strong_count() > 0);
         let known = holders.iter().filter_map(Weak::upgrade).find(|holder| holder.serves(planning, server));
         known.unwrap_or_else(|| {
@@ -80,7 +81,7 @@ impl Databases {
 
     /// Returns the holder of a snapshot, if that is on this peer.
     pub(crate) fn holder_of(&self, snapshot: &Snapshot) -> Option<Arc<SnapshotHolder>> {
-        let holders = self.holders.lock().unwrap_or_else(PoisonError::into_inner);
+        let holders = self.holders.lock();
         holders.iter().filter_map(Weak::upgrade).find(|holder| holder.holds(snapshot))
     }
 

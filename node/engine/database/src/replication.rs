@@ -29,16 +29,17 @@ mod tap;
 mod wire;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::future::{BoxFuture, FutureExt, ready};
+use parking_lot::Mutex;
 use shoal_ports::{Connector, Direction, Endpoint, Offsets, RecordReader, RowWriter};
 use shoal_types::{Error, Result};
 
 use self::control::Control;
 use self::progress::Progress;
 use self::replica::Replica;
-use self::shared_slot::{SharedSlot, lock};
+use self::shared_slot::SharedSlot;
 use self::spec::SourceSpec;
 use crate::DatabaseAccess;
 
@@ -64,7 +65,7 @@ impl PostgresSources {
     }
 
     fn slot_of(&self, source: &Endpoint) -> Arc<SharedSlot> {
-        Arc::clone(lock(&self.slots).entry(spec::slot_name(source)).or_default())
+        Arc::clone(self.slots.lock().entry(spec::slot_name(source)).or_default())
     }
 }
 
@@ -118,7 +119,7 @@ impl Connector for PostgresSources {
                 format!("unless another source reads it, run there: ALTER PUBLICATION {slot} DROP TABLE {table}"),
             ),
             _ => {
-                lock(&self.slots).remove(&slot);
+                self.slots.lock().remove(&slot);
                 let hint = format!(
                     "a slot fills the server's disk; run there: DROP PUBLICATION IF EXISTS {slot}; SELECT \
                      pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '{slot}'"

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use delta_kernel::actions::deletion_vector::DeletionVectorDescriptor;
 use delta_kernel::{Engine, KernelResult};
@@ -110,14 +110,14 @@ impl DeltaLog {
     pub async fn find_files(&self, snapshot: &Snapshot, files: &[DataFile]) -> Result<Vec<Option<StoredFile>>> {
         let located = snapshot.located.clone().unwrap_or_default();
         let known: Vec<_> = {
-            let located = located.lock().unwrap_or_else(PoisonError::into_inner);
+            let located = located.lock();
             files.iter().map(|file| located.get(&file.path).cloned()).collect()
         };
         let unknown = files.iter().zip(&known).filter(|(_, known)| known.is_none());
         let paths: Vec<_> = unknown.map(|(file, _)| file.path.as_str()).collect();
         let found = self.find_all(snapshot, &paths).await?;
         let found: HashMap<_, _> = found.iter().map(|file| (self.path_of(file), file)).collect();
-        let mut located = located.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut located = located.lock();
         let choose = |(file, known): (&DataFile, Option<StoredFile>)| {
             known.or_else(|| {
                 let found = *found.get(file.path.as_str())?;

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::io::Cursor;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arrow::json::ReaderBuilder;
 use bytes::Bytes;
@@ -19,6 +19,7 @@ use delta_kernel::{
     StorageHandler,
 };
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use parquet::basic::Compression;
@@ -65,7 +66,7 @@ impl DeltaLog {
         let kernel = Kernel(state.clone());
         let done = tokio::task::spawn_blocking(move || work(&kernel)).await;
         let done = done.map_err(|error| if error.is_panic() { self.damaged(error) } else { Error::Cancelled })?;
-        let failure = state.failure.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let failure = state.failure.lock().take();
         done.map_err(|error| failure.unwrap_or_else(|| self.explain(error)))
     }
 
@@ -85,7 +86,7 @@ impl Kernel {
     fn wait<T>(&self, call: impl Future<Output = Result<T>>) -> KernelResult<T> {
         self.0.runtime.block_on(call).map_err(|error| {
             let text = error.to_string();
-            self.0.failure.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+            self.0.failure.lock().get_or_insert(error);
             KernelError::Generic(text)
         })
     }
@@ -103,7 +104,7 @@ impl Kernel {
 
     async fn fetch(&self, name: String) -> Result<Option<Bytes>> {
         let KernelState { log, listed, contents, .. } = &*self.0;
-        let known = contents.lock().unwrap_or_else(PoisonError::into_inner).get(&name).cloned();
+        let known = contents.lock().get(&name).cloned();
         if known.is_some() {
             return Ok(known);
         }
@@ -113,7 +114,7 @@ impl Kernel {
         };
         let Some(file) = file else { return Ok(None) };
         let content = log.store.read(&file).await?;
-        contents.lock().unwrap_or_else(PoisonError::into_inner).insert(name, content.clone());
+        contents.lock().insert(name, content.clone());
         Ok(Some(content))
     }
 

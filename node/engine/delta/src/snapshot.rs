@@ -2,8 +2,9 @@
 
 use std::any::Any;
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use shoal_ports::StoredFile;
 use shoal_types::{Error, Result};
 
@@ -126,7 +127,7 @@ impl Snapshot {
             }
         }
         if let Some(located) = &next.located {
-            let mut located = located.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut located = located.lock();
             for (path, _) in &replaced {
                 located.remove(path);
             }

@@ -3,8 +3,8 @@
 //! A listing asks every member. Looking for the logs of Delta, Iceberg and Hudi and then for the files takes five.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::{StoredFile, TableFile};
 use shoal_types::{Error, ErrorClass, Result, is_remote_url};
 
@@ -20,7 +20,7 @@ pub(super) struct PlainFolders(Mutex<HashMap<String, Vec<TableFile>>>);
 
 impl PlainFolders {
     pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<String, Vec<TableFile>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

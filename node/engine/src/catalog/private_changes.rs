@@ -1,7 +1,6 @@
 //! The changes that only their session sees: those of an open transaction, and those of temporary tables.
 
-use std::sync::{MutexGuard, PoisonError};
-
+use parking_lot::MutexGuard;
 use shoal_delta::PendingPlace;
 use shoal_sql::{NameChange, StoredKind, TableName};
 use shoal_types::{Error, ErrorCode, Result};
@@ -172,6 +171,6 @@ impl Catalog<'_> {
     }
 
     fn planned_entries(&self) -> MutexGuard<'_, Vec<PlannedEntry>> {
-        self.planned_entries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.planned_entries.lock()
     }
 }

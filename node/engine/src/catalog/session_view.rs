@@ -1,6 +1,6 @@
 //! The catalogue as a session sees it: with its temporary tables, its snapshot, and its own changes.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use shoal_arrow::wall_clock;
 use shoal_delta::AsOf;
@@ -61,7 +61,7 @@ impl<'a> Catalog<'a> {
 
     /// Reads or changes the session; `None` if the statement has none.
     pub(crate) fn with_session<T>(&self, visit: impl FnOnce(&mut Session) -> T) -> Option<T> {
-        Some(visit(&mut self.session.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner)))
+        Some(visit(&mut self.session.as_ref()?.lock()))
     }
 
     pub(crate) fn with_transaction<T>(&self, visit: impl FnOnce(&mut OpenTransaction) -> T) -> Option<T> {
@@ -187,7 +187,7 @@ impl<'a> Catalog<'a> {
 
     /// Fixes the time of the transaction's snapshot, after the first statement that has read a table.
     pub(crate) fn fix_snapshot_time(&self, statement_ms: i64) {
-        let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let seen = self.seen.lock();
         let committed_ms = |home: &String| match seen.get(home) {
             Some(Some(CatalogEntry::Table(table))) => table.snapshot.timestamp_ms.max(statement_ms),
             _ => statement_ms,

@@ -7,7 +7,7 @@
 //! Once `leavers` has no `user_id`, SQL takes that of `users`, and the view has all rows. So a view stores which of
 //! its bare names reach out of a subquery, and is refused when these are others.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -37,7 +37,7 @@ impl Catalog<'_> {
     /// Refuses a view in which a name has come to mean another column.
     pub(super) fn check_binding<'a>(&'a self, folder: &'a str, view: &'a ViewDefinition) -> BoxFuture<'a, Result<()>> {
         async move {
-            let is_new = || self.checked_views.lock().unwrap_or_else(PoisonError::into_inner).insert(folder.to_owned());
+            let is_new = || self.checked_views.lock().insert(folder.to_owned());
             let Some(then) = view.outer_references.as_ref().filter(|_| is_new()) else { return Ok(()) };
             // The plan of the query reports other faults.
             let Ok((query, _)) = self.prepare_sql(&view.source()?, QueryDerivation::rows(), None).await else { return Ok(()) };

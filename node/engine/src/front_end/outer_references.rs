@@ -1,10 +1,9 @@
 //! Notes which columns subqueries take from outer queries, before the analyzer turns them into joins.
 
-use std::sync::{Mutex, PoisonError};
-
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::{Expr, LogicalPlan};
+use parking_lot::Mutex;
 use shoal_arrow::walk::{Walk, WalkPlan};
 
 /// An extension of a session, with the names of its last plan in lower case. `None` if that has no subquery.
@@ -26,11 +25,11 @@ impl OuterReferences {
             }
             Ok(TreeNodeRecursion::Continue)
         })?;
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = has_subquery.then_some(names);
+        *self.0.lock() = has_subquery.then_some(names);
         Ok(())
     }
 
     pub(crate) fn take(&self) -> Option<Vec<String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.0.lock().take()
     }
 }

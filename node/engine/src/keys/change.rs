@@ -3,9 +3,10 @@
 //! The result depends only on the log, so all attempts at a commit reach the same one.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use shoal_delta::{AsOf, DataFile, DeltaLog, Isolation, KeyVerdict, NewFile, SnapshotCache, TableKey, Transaction};
 use shoal_sql::TableName;
 use shoal_types::{Error, ErrorCode, Result};
@@ -138,7 +139,7 @@ impl TableChange {
     pub(super) fn old_keys(&self, key: &TableKey) -> Result<Option<Arc<KeySet>>> {
         let Some(removed) = self.removed_files(key)? else { return Ok(None) };
         let keys = KeySet::new(removed, Some(self.after.key_files(key, &self.added)?));
-        let mut known = self.old_keys.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.old_keys.lock();
         Ok(Some(Arc::clone(known.entry(key.id.clone()).or_insert_with(|| Arc::new(keys)))))
     }
 

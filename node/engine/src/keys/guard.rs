@@ -8,9 +8,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use futures::FutureExt;
+use parking_lot::Mutex;
 use shoal_delta::{
     DeltaLog, Isolation, JointPart, JointVersion, NewFile, PartitionTest, PreparedCommit, SnapshotCache, TableMetadata,
     Transaction, commit_jointly,
@@ -175,7 +176,7 @@ impl<'a> KeyGuard<'a> {
     }
 
     fn changes(&self) -> Vec<Arc<TableChange>> {
-        self.changes.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.changes.lock().clone()
     }
 
     pub(super) fn change_of(&self, name: &str) -> Option<Arc<TableChange>> {
@@ -193,7 +194,7 @@ impl<'a> KeyGuard<'a> {
         }
         let change =
             Arc::new(TableChange::check((&self.reader, self.snapshots), (name, log), transaction, added).await?);
-        self.changes.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::clone(&change));
+        self.changes.lock().push(Arc::clone(&change));
         Ok(change)
     }
 

@@ -1,8 +1,9 @@
 //! Checks the change of one table against foreign keys: its own, and those that reference it.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_delta::{DataFile, DeltaLog, Isolation, Snapshot, TableKey};
 use shoal_types::{Error, ErrorCode, Result};
 
@@ -27,11 +28,11 @@ enum Side {
 
 impl CheckedFiles {
     fn get(&self, side: Side, key: &TableKey) -> Option<HashSet<String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&(side, key.id.clone())).cloned()
+        self.0.lock().get(&(side, key.id.clone())).cloned()
     }
 
     fn set(&self, side: Side, key: &TableKey, files: &[DataFile]) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert((side, key.id.clone()), ids_of(files));
+        self.0.lock().insert((side, key.id.clone()), ids_of(files));
     }
 }
 

@@ -5,8 +5,8 @@
 //! answer comes from the same plan whatever ran before.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Error, FragmentId, QuerySource, Result, wire};
 
@@ -51,7 +51,7 @@ pub(crate) struct OversizedBroadcasts(Mutex<VecDeque<(PlanIdentity, bool)>>);
 
 impl OversizedBroadcasts {
     pub(crate) fn learn(&self, refuted: PlanIdentity) {
-        let mut lessons = self.lock();
+        let mut lessons = self.0.lock();
         lessons.retain(|(known, _)| *known != refuted);
         lessons.push_back((refuted, true));
         if lessons.len() > QUERIES_MAX {
@@ -63,13 +63,9 @@ impl OversizedBroadcasts {
     /// meanwhile, or a query of a growing table would never end.
     pub(super) fn is_refuted(&self, identity: PlanIdentity) -> bool {
         let mut is_refuted = false;
-        for (known, is_pending) in self.lock().iter_mut().filter(|(known, _)| known.source == identity.source) {
+        for (known, is_pending) in self.0.lock().iter_mut().filter(|(known, _)| known.source == identity.source) {
             is_refuted |= std::mem::take(is_pending) || known.plan == identity.plan;
         }
         is_refuted
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<(PlanIdentity, bool)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

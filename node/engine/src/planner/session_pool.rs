@@ -1,7 +1,7 @@
 //! Pools planning sessions, because creating one registers hundreds of functions.
 
 use std::ops::{Deref, DerefMut};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
 use datafusion::catalog::{
@@ -14,6 +14,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::logical_expr::execution_props::ExecutionProps;
 use object_store::ObjectStore;
 use object_store::memory::InMemory;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_arrow::error::planning_error;
 use shoal_types::Result;
 
@@ -71,7 +72,7 @@ impl SessionPool {
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<Arc<SessionState>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

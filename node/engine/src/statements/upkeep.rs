@@ -4,9 +4,9 @@
 //! a bounded amount of work, and its failure does not fail the write. See `docs/design/upkeep.md`.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use shoal_arrow::wall_clock;
 use shoal_delta::{DeltaLog, Snapshot, Upkeep};
 use shoal_sql::TableName;
@@ -180,7 +180,7 @@ impl UpkeepTimes {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<(String, Task), u64>> {
-        let mut times = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut times = self.0.lock();
         if times.len() > TIMES_MAX {
             times.clear();
         }

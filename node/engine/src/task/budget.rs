@@ -4,9 +4,10 @@
 //! not spill instead: spilling changes the order in which floats are added, so only the query's own limit may cause
 //! it.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use shoal_tables::parquet_scan::ColumnCache;
 use shoal_types::{Error, PeerId};
 use tokio::sync::RwLock;
@@ -29,7 +30,7 @@ impl MemoryBudget {
 
     /// Updates the bytes in use, and returns whether they are within the budget.
     fn change(&self, change: impl FnOnce(u64) -> u64) -> bool {
-        let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut used = self.used.lock();
         *used = change(*used);
         self.columns.fit_into(self.bytes.saturating_sub(*used));
         *used <= self.bytes

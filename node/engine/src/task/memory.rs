@@ -1,12 +1,13 @@
 //! The memory pool of one task.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::memory_pool::{
     MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation, human_readable_size,
 };
+use parking_lot::{Mutex, MutexGuard};
 use shoal_arrow::allowance::READER;
 
 use super::budget::MemoryAccount;
@@ -51,7 +52,7 @@ impl TaskMemory {
     }
 
     fn used(&self) -> MutexGuard<'_, BytesInUse> {
-        self.used.lock().unwrap_or_else(PoisonError::into_inner)
+        self.used.lock()
     }
 }
 

@@ -1,9 +1,10 @@
 //! Caches values that a peer computes once for all tasks of a stage.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
+use parking_lot::Mutex;
 use shoal_types::{FragmentId, InputPin, JobId, StageId, TaskSpec};
 use tokio::sync::OnceCell;
 
@@ -49,15 +50,15 @@ impl<T> PerStage<T> {
     }
 
     pub(super) fn clear(&self) {
-        self.lock().clear();
+        self.0.lock().clear();
     }
 
     pub(crate) fn release(&self, job: JobId) {
-        self.lock().retain(|(key, _)| key.job != job);
+        self.0.lock().retain(|(key, _)| key.job != job);
     }
 
     fn cell(&self, key: StageInputKey) -> Arc<OnceCell<Arc<T>>> {
-        let mut kept = self.lock();
+        let mut kept = self.0.lock();
         if let Some((_, cell)) = kept.iter().find(|(known, _)| *known == key) {
             return Arc::clone(cell);
         }
@@ -67,9 +68,5 @@ impl<T> PerStage<T> {
         let cell = Arc::default();
         kept.push_back((key, Arc::clone(&cell)));
         cell
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<StageEntry<T>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,9 +1,10 @@
 //! Tracks whether a connection is in use, so that an idle or stalled one can be closed.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::Protocol;
@@ -168,7 +169,7 @@ impl Activity {
     }
 
     fn lock(&self) -> MutexGuard<'_, ActivityState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

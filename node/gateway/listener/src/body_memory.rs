@@ -1,9 +1,10 @@
 //! Charges the bodies of requests and responses to the peer's budget for clients.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use axum::body::HttpBody;
 use axum::response::Response;
+use parking_lot::Mutex;
 use shoal_budget::{Account, Charge, FREE_BYTES, Purpose};
 use shoal_types::{Error, Result};
 
@@ -32,24 +33,20 @@ impl BodyMemory {
 
     /// Declares that the handler passes the body on as it comes, except for `held_bytes` of it.
     pub fn stream(&self, held_bytes: usize) {
-        self.lock().held_bytes_max = STREAMED_BYTES.saturating_add(held_bytes);
+        self.0.lock().held_bytes_max = STREAMED_BYTES.saturating_add(held_bytes);
     }
 
     /// Why the body has failed, if that was for lack of memory.
     pub fn refusal(&self) -> Option<Error> {
-        self.lock().refusal.clone()
+        self.0.lock().refusal.clone()
     }
 
     pub(crate) fn receive(&self, bytes: usize) -> Result<()> {
-        let state = &mut *self.lock();
+        let state = &mut *self.0.lock();
         state.received_bytes = state.received_bytes.saturating_add(bytes);
         let held_bytes = state.received_bytes.min(state.held_bytes_max);
         let charged = state.charge.resize(held_bytes.saturating_sub(FREE_BYTES));
         charged.inspect_err(|error| state.refusal = Some(error.clone()))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BodyState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -3,14 +3,15 @@
 //! s3s verifies the signature and the SHA-256 that is part of it, and nothing else. A body that fails here ends
 //! with an error, so that whatever reads it stores nothing.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use data_encoding::BASE64;
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt, TryStreamExt};
 use http::{HeaderMap, StatusCode};
+use parking_lot::Mutex;
 use s3s::crypto::{Checksum as _, Md5};
 use s3s::{S3Error, S3ErrorCode, S3Request, S3Result, TrailingHeaders, s3_error};
 use shoal_listener::BodyMemory;
@@ -178,7 +179,7 @@ impl BodyVerdict {
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut Option<S3Result<Option<Checksum>>>) -> T) -> T {
-        work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.0.lock())
     }
 }
 

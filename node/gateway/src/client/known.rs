@@ -1,9 +1,10 @@
 //! What a client knows of its mesh: the peers that it may ask, and when it has last heard of each.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use shoal_types::Health;
 
 use super::address::Address;
@@ -66,14 +67,14 @@ pub(super) struct SingleFlight(Weak<()>);
 
 impl KnownPeers {
     pub(super) fn contact<T>(&self, address: &Address, look: impl FnOnce(&mut Contact) -> T) -> T {
-        let State { standbys: (mesh, listed), contacts, .. } = &mut *self.lock();
+        let State { standbys: (mesh, listed), contacts, .. } = &mut *self.state.lock();
         let new = || Contact { was_listed: mesh.is_some() && listed.contains(&address.shown), ..Contact::default() };
         look(contacts.entry(address.shown.clone()).or_insert_with(new))
     }
 
     /// Takes in the status of the peer at `address`, whose members are at `members`.
     pub(super) fn learn(&self, address: &Address, status: &StatusView, mut members: Vec<String>) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if status.mesh.is_none() || (state.mesh.is_some() && state.mesh != status.mesh) {
             return;
         }
@@ -83,12 +84,12 @@ impl KnownPeers {
     }
 
     pub(super) fn set_standbys(&self, mesh: Option<String>, addresses: Vec<String>) {
-        self.lock().standbys = (mesh, addresses);
+        self.state.lock().standbys = (mesh, addresses);
     }
 
     /// Whether it is time to ask for the members again. Only the first caller gets `true`.
     pub(super) fn claim_refresh(&self) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let is_due = state.members_asked_at.is_none_or(|at| at.elapsed() > MEMBERS_AGE_MAX);
         if is_due {
             state.members_asked_at = Some(Instant::now());
@@ -98,7 +99,7 @@ impl KnownPeers {
 
     /// The addresses to try in the place of `lost`, the most promising first.
     pub(super) fn others(&self, lost: &Address, login: &[String], with_standbys: bool) -> Vec<String> {
-        let state = self.lock();
+        let state = self.state.lock();
         let standbys = state.standbys.1.iter().filter(|_| with_standbys && state.mesh.is_none());
         let mut others = Vec::new();
         for address in state.members.iter().chain(login).chain(standbys) {
@@ -111,13 +112,9 @@ impl KnownPeers {
 
     /// Whether a status is of this client's mesh, as far as that is known.
     pub(super) fn is_own_mesh(&self, status: &StatusView) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         let own = state.mesh.as_ref().or(state.standbys.0.as_ref());
         own.is_none() || own == status.mesh.as_ref()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

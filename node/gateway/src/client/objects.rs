@@ -1,10 +1,11 @@
 //! Objects: put, get, copy, list, look at, remove.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
+use parking_lot::Mutex;
 use reqwest::header::{ETAG, IF_MATCH, IF_NONE_MATCH, RANGE};
 use reqwest::{Body, Method, RequestBuilder, Response, StatusCode, Url};
 use serde::de::DeserializeOwned;
@@ -80,7 +81,7 @@ impl Client {
         let body = body.inspect(move |piece| {
             count.fetch_add(1, Ordering::Relaxed);
             if let Err(error) = piece {
-                *note.lock().unwrap_or_else(PoisonError::into_inner) = Some(error.clone());
+                *note.lock() = Some(error.clone());
             }
         });
         if let Some(format) = format {
@@ -89,7 +90,7 @@ impl Client {
         let taken = || taken.load(Ordering::Relaxed);
         let sent = self.send_while(request.body(Body::wrap_stream(body)), &taken).await;
         // The peer only sees that the body broke off; the cause is here.
-        if let Some(error) = broken.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(error) = broken.lock().take() {
             return Err(error.into());
         }
         self.parse(sent?).await

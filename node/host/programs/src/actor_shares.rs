@@ -1,8 +1,9 @@
 //! Tracks the GPUs and memory of users' actors. An actor may never end, so nothing waits for its share.
 
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_ports::Launch;
 use shoal_types::{Error, PeerId, ProgramNeeds};
 
@@ -38,7 +39,7 @@ impl ActorShares {
             return None;
         }
         let reservation = Arc::new(Reservation { needs: launch.needs.clone(), share: OnceLock::new() });
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.retain(|it| it.strong_count() > 0);
         all.push(Arc::downgrade(&reservation));
         Some(reservation)
@@ -80,7 +81,7 @@ impl ActorShares {
     /// The shares that actors hold, and the needs of those that wait for theirs.
     fn shares(&self) -> (Vec<Arc<Share>>, Vec<ProgramNeeds>) {
         let (mut held, mut waiting) = (Vec::new(), Vec::new());
-        for reservation in self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().filter_map(Weak::upgrade) {
+        for reservation in self.0.lock().iter().filter_map(Weak::upgrade) {
             match reservation.share.get() {
                 Some(share) => held.push(share.clone()),
                 None => waiting.push(reservation.needs.clone()),

@@ -4,9 +4,10 @@
 use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -83,7 +84,7 @@ impl Census {
     /// A snapshot that began no earlier than `moment`.
     fn since(&self, moment: Instant) -> Arc<Snapshot> {
         loop {
-            let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut last = self.0.lock();
             let pause = match &*last {
                 Some(snapshot) if snapshot.began >= moment => return Arc::clone(snapshot),
                 Some(snapshot) => PAUSE.saturating_sub(snapshot.ended.elapsed()),

@@ -9,9 +9,11 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
+
+use parking_lot::Mutex;
 
 /// A copy of up to this many bytes is not worth keeping as a spare.
 const SMALL_BYTES_MAX: u64 = 1 << 20;
@@ -106,7 +108,7 @@ impl Spares {
 
     /// Moves a spare of `original` to `target`. Returns whether there was one.
     fn move_one(&self, original: &Path, target: &Path) -> bool {
-        let mut spares = self.spares.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut spares = self.spares.lock();
         let at = spares.iter().rposition(|spare| spare.original == original);
         at.and_then(|at| spares.remove(at)).is_some_and(|spare| fs::rename(spare.path, target).is_ok())
     }
@@ -116,7 +118,7 @@ impl Spares {
         if fs::rename(copy, &path).is_err() {
             return;
         }
-        let mut spares = self.spares.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut spares = self.spares.lock();
         spares.push_back(Spare { original, path, bytes });
         while spares.len() > 1 && spares.iter().map(|spare| spare.bytes).sum::<u64>() > SPARE_BYTES_MAX {
             if let Some(oldest) = spares.pop_front() {

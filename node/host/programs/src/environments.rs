@@ -14,9 +14,10 @@ mod source;
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_ports::{Program, TaskIo};
 use shoal_types::{Error, Result};
 use tokio::sync::watch;
@@ -117,7 +118,7 @@ impl Environments {
 
     /// Returns the outcome of the build that is under way, or of a new one.
     fn join_build(&self, lock: &LockName, io: &Arc<dyn TaskIo>) -> Result<Outcome> {
-        let mut builds = self.builds.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut builds = self.builds.lock();
         while builds.tasks.try_join_next().is_some() {}
         builds.outcomes.retain(|_, outcome| outcome.has_changed().is_ok());
         if let Some(outcome) = builds.outcomes.get(lock) {

@@ -5,8 +5,9 @@ use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_ports::TaskIo;
 use shoal_types::{Error, ProgramFile, Result};
 use tokio::io::AsyncWriteExt;
@@ -111,13 +112,13 @@ impl Files {
 
     /// Whether a file is there as it was fetched.
     fn has(&self, path: &Path) -> bool {
-        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = self.kept.lock();
         let is_as_kept = |kept: &CachedFile| Stamp::of(path).is_ok_and(|stamp| stamp == kept.stamp);
         kept.iter().find(|kept| kept.path == path).is_some_and(is_as_kept)
     }
 
     fn keep(&self, file: CachedFile) {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock();
         kept.retain(|known| known.path != file.path);
         kept.push_back(file);
         while kept.len() > KEPT_FILES_MAX

@@ -2,9 +2,10 @@
 
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use parking_lot::Mutex;
 use shoal_types::ProgramReport;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::process::ChildStderr;
@@ -33,15 +34,13 @@ impl FollowedStderr {
     pub(crate) fn new(pipe: ChildStderr, log: Tail) -> Self {
         let reader = Arc::new(Mutex::new(Reader { pipe, stderr: Stderr::logging_to(log) }));
         let followed = reader.clone();
-        let follow = async move {
-            while poll_fn(|cx| followed.lock().unwrap_or_else(PoisonError::into_inner).poll_piece(cx)).await {}
-        };
+        let follow = async move { while poll_fn(|cx| followed.lock().poll_piece(cx)).await {} };
         Self { reader, follower: tokio::spawn(follow).abort_handle() }
     }
 
     /// Logs all that is written by now, and returns the counters since the last call.
     pub(crate) fn take_report(&self) -> ProgramReport {
-        let (mut reader, mut piece) = (self.reader.lock().unwrap_or_else(PoisonError::into_inner), [0; PIECE_BYTES]);
+        let (mut reader, mut piece) = (self.reader.lock(), [0; PIECE_BYTES]);
         for _ in 0..PIPE_BYTES_MAX / PIECE_BYTES {
             // The pipe does not block.
             let Ok(bytes @ 1..) = rustix::io::read(&reader.pipe, &mut piece[..]) else { break };

@@ -1,8 +1,8 @@
 //! Keeps what programs write to their standard error, for `shoal job logs`.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use shoal_ports::Program;
 use shoal_types::{JobId, ProgramLog};
 
@@ -45,7 +45,7 @@ impl Logs {
     }
 
     fn change(&self, job: JobId, change: impl FnOnce(&mut JobLogs)) {
-        let mut jobs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut jobs = self.0.lock();
         let at = jobs.iter().position(|kept| kept.job == job).unwrap_or_else(|| {
             if jobs.len() >= JOBS_MAX {
                 jobs.pop_front();
@@ -57,7 +57,7 @@ impl Logs {
     }
 
     pub(crate) fn of(&self, job: JobId) -> Vec<ProgramLog> {
-        let jobs = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let jobs = self.0.lock();
         jobs.iter().find(|kept| kept.job == job).map(|kept| kept.logs.iter().cloned().collect()).unwrap_or_default()
     }
 }

@@ -2,8 +2,9 @@
 
 use std::os::fd::AsFd;
 use std::process::{ExitStatus, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 use shoal_ports::Program;
 use shoal_types::{Error, Result};
@@ -178,7 +179,7 @@ impl Tail {
     }
 
     pub(crate) fn push(&self, bytes: &[u8]) {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.lock();
         kept.extend_from_slice(bytes);
         let beyond = kept.len().saturating_sub(STDERR_BYTES);
         kept.drain(..beyond);
@@ -196,7 +197,7 @@ impl Tail {
 
     /// At most so many bytes, from the beginning of a line if that is not all.
     fn last(&self, most: usize) -> String {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = self.0.lock();
         let end = &kept[kept.len().saturating_sub(most)..];
         let cut = if end.len() < most { 0 } else { end.iter().position(|byte| *byte == b'\n').unwrap_or(0) };
         String::from_utf8_lossy(&end[cut..]).trim().to_owned()
@@ -204,7 +205,7 @@ impl Tail {
 
     /// Like [`Tail::last`], without a last line that is still being written.
     pub(crate) fn whole_lines(&self, most: usize) -> String {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut kept = self.0.lock().clone();
         let (most, bytes) = (most.min(STDERR_BYTES), kept.len());
         kept.truncate(kept.iter().rposition(|byte| *byte == b'\n').unwrap_or(0));
         let most = most.saturating_sub(bytes - kept.len());
@@ -212,7 +213,7 @@ impl Tail {
     }
 
     pub(crate) fn clear(&self) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.0.lock().clear();
     }
 }
 

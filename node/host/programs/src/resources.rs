@@ -4,9 +4,10 @@
 //! ends idle processes, or waits. The processes of one task use one share: they may wait for each other's output.
 
 use std::cmp::Reverse;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_ports::{Program, TaskIo};
 use shoal_types::ProgramNeeds;
 use tokio::time::Instant;
@@ -101,7 +102,7 @@ impl Resources {
         pool: &WorkerPool,
         grace: Duration,
     ) -> Option<(Arc<Claim>, Option<Worker>)> {
-        let mut ledger = self.ledger.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ledger = self.ledger.lock();
         ledger.shares.retain(|share| share.strong_count() > 0);
         ledger.ending.retain(|share| share.strong_count() > 0);
         ledger.claims.retain(|claim| claim.strong_count() > 0);

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::Program;
 use shoal_types::{JobId, ProgramLog};
 
@@ -39,7 +39,7 @@ impl RunningLogs {
     }
 
     fn logs(&self) -> MutexGuard<'_, BTreeMap<u64, (JobId, String, Tail)>> {
-        self.logs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.logs.lock()
     }
 }
 

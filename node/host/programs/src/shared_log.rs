@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use parking_lot::{Mutex, MutexGuard};
 use shoal_types::JobId;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::process::ChildStderr;
@@ -64,7 +65,7 @@ impl SharedLog {
     }
 
     fn reader(&self) -> MutexGuard<'_, Reader> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

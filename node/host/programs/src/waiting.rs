@@ -1,10 +1,11 @@
 //! Programs that answer again and again, and wait in between.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{FutureExt, StreamExt};
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::{AnswerEnd, ByteStream, Program, TaskIo};
 use shoal_types::{Error, JobId, PeerId, ProgramFile, ProgramNeeds, Result};
 use tokio::io::AsyncWriteExt;
@@ -377,7 +378,7 @@ impl WorkerPool {
     }
 
     fn line(&self) -> MutexGuard<'_, IdleWorkers> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock()
     }
 }
 

@@ -3,8 +3,9 @@
 use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::process::{ChildStdin, Command, Stdio};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
+use parking_lot::Mutex;
 use rustix::process::Pid;
 
 use crate::census;
@@ -58,7 +59,7 @@ impl Watchdog {
 
     fn tell(&self, what: &str, group: Pid) {
         if let Some(pipe) = self.pipe.get_or_init(|| start(self.marks)) {
-            let mut pipe = pipe.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut pipe = pipe.lock();
             // If it was killed, this peer does without.
             let _ = pipe.write_all(format!("{what} {}\n", group.as_raw_pid()).as_bytes());
         }

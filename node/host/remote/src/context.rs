@@ -1,7 +1,8 @@
 //! What all requests of one [`Remote`](crate::Remote) share.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_ports::CredentialSource;
 use shoal_types::{Error, Result};
 
@@ -27,7 +28,7 @@ impl Context {
     }
 
     pub(crate) fn use_credentials(&self, source: Option<Arc<dyn CredentialSource>>) {
-        *self.source.lock().unwrap_or_else(PoisonError::into_inner) = source;
+        *self.source.lock() = source;
     }
 
     pub(crate) fn backoff(&self) -> Backoff {
@@ -40,7 +41,7 @@ impl Context {
     pub(crate) async fn settings(&self, location: &Location) -> Result<Settings> {
         let environment = &self.config.environment;
         let mut named = CredentialFile::locate(environment).map_or(Ok(Vec::new()), |file| file.all())?;
-        let source = self.source.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let source = self.source.lock().clone();
         if let Some(source) = source {
             named.extend(source.credentials().await?);
         }

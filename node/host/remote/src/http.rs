@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt;
 use object_store::client::{HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService};
+use parking_lot::Mutex;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{HeaderMap, RETRY_AFTER};
 use reqwest::{Certificate, Client, StatusCode, redirect};
@@ -110,7 +111,7 @@ impl Http {
         let pem = std::fs::read(path).map_err(|error| invalid(error.to_string()))?;
         let authorities = Certificate::from_pem_bundle(&pem).ok().filter(|all| !all.is_empty());
         let authorities = authorities.ok_or_else(|| invalid("it holds no certificates".into()))?;
-        let mut kept = self.by_bundle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.by_bundle.lock();
         if kept.len() >= BUNDLES_MAX {
             kept.clear();
         }

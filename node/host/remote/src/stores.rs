@@ -14,13 +14,14 @@ mod upload;
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutPayload, PutResult};
+use parking_lot::Mutex;
 use reqwest::StatusCode;
 use shoal_types::{RemoteFile, Result};
 use tokio::sync::OnceCell;
@@ -184,7 +185,7 @@ impl Stores {
                 // The checksum did not help, so the first refusal has the cause.
                 (Err(Fault::Refused(_)), Some(first)) => return Err(explain(Fault::Refused(first))),
                 (Ok(done), Some(_)) => {
-                    self.clients.lock().unwrap_or_else(PoisonError::into_inner).insert(target.clone(), client);
+                    self.clients.lock().insert(target.clone(), client);
                     return Ok(done);
                 }
                 (Err(Fault::Refused(Refusal { region: Some(told), .. })), _) if told != region && !has_moved => {
@@ -207,7 +208,7 @@ impl Stores {
 
     /// The client of a target; a new one if it is to use another region.
     fn client(&self, target: &Target, region: Option<String>) -> Arc<Client> {
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clients = self.clients.lock();
         if let Some(client) = clients.get(target).filter(|client| region.is_none() || client.region == region) {
             return client.clone();
         }

@@ -1,8 +1,8 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::{RegisterPut, Store, StoreUsage};
 use shoal_types::{
     Ballot, ChunkId, DiskState, Error, PeerId, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan, Result,
@@ -39,7 +39,7 @@ impl MemoryStore {
     }
 
     fn kept(&self) -> MutexGuard<'_, StoreContents> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+        self.kept.lock()
     }
 }
 

@@ -1,14 +1,13 @@
 //! Shares values that are slow to make, and evicts those that are idle.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_types::Result;
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
-
-use crate::lock;
 
 pub(crate) trait Cached {
     /// An idle value is evicted after this time.
@@ -35,7 +34,7 @@ impl<K: Ord + Clone, V: Cached> Cache<K, V> {
     /// Returns the value of a key. If there is no usable one, one caller makes it while the others wait.
     pub(crate) async fn get_or_make(&self, key: K, make: impl Future<Output = Result<Arc<V>>>) -> Result<Arc<V>> {
         let value = {
-            let mut entries = lock(&self.0);
+            let mut entries = self.0.lock();
             let value = entries.remove(&key).filter(Entry::is_usable).map(|entry| entry.value).unwrap_or_default();
             entries.insert(key, Entry { value: value.clone(), last_used: Instant::now() });
             value
@@ -44,12 +43,12 @@ impl<K: Ord + Clone, V: Cached> Cache<K, V> {
     }
 
     pub(crate) fn values(&self) -> Vec<Arc<V>> {
-        lock(&self.0).values().filter_map(|entry| entry.value.get().cloned()).collect()
+        self.0.lock().values().filter_map(|entry| entry.value.get().cloned()).collect()
     }
 
     /// Evicts unusable values, expired ones, and the least recently used of too many.
     pub(crate) fn sweep(&self, now: Instant) {
-        let mut entries = lock(&self.0);
+        let mut entries = self.0.lock();
         entries.retain(|_, entry| entry.is_usable() && (entry.is_in_use() || entry.value.initialized()));
         let mut idle = Vec::new();
         for (key, entry) in entries.iter_mut() {
@@ -67,7 +66,7 @@ impl<K: Ord + Clone, V: Cached> Cache<K, V> {
     }
 
     pub(crate) fn clear(&self) {
-        lock(&self.0).clear();
+        self.0.lock().clear();
     }
 }
 

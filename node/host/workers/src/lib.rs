@@ -21,8 +21,3 @@ mod worker;
 mod workers;
 
 pub use workers::Workers;
-
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    // No change under a lock can panic halfway.
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-}

@@ -4,10 +4,11 @@ mod start;
 mod supervise;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use parking_lot::Mutex;
 use shoal_programs::{LogSubscription, SharedLog};
 use shoal_tasks::worker::{Call, Channel, Link, ShippedAttempt};
 use shoal_types::JobId;
@@ -20,7 +21,6 @@ pub(crate) use self::start::WorkerSpec;
 use crate::cache::Cached;
 use crate::death::Death;
 use crate::executables::ExecutableFile;
-use crate::lock;
 
 /// The time in which a cancelled call can stop by itself.
 pub(crate) const CANCEL_GRACE: Duration = Duration::from_secs(2);
@@ -76,7 +76,7 @@ impl Cached for Worker {
     const IDLE_MAX: usize = 4;
 
     fn is_usable(&self) -> bool {
-        !self.state.link.is_closed() && !lock(&self.state.calls).is_retired
+        !self.state.link.is_closed() && !self.state.calls.lock().is_retired
     }
 }
 
@@ -85,7 +85,7 @@ impl Worker {
         let job = attempt.as_ref().map(|attempt| attempt.job());
         let log = job.map(|job| self.state.log.subscribe(job, title));
         let channel = Arc::new(self.state.link.open());
-        let mut calls = lock(&self.state.calls);
+        let mut calls = self.state.calls.lock();
         calls.begun += 1;
         calls.jobs.extend(job);
         calls.running.insert(channel.id(), RunningCall { began: Instant::now(), attempt });
@@ -99,11 +99,11 @@ impl Worker {
 
     /// Whether it has only ever had one call. Any other call may have left threads or memory behind.
     pub(crate) fn has_had_one_call(&self) -> bool {
-        lock(&self.state.calls).begun == 1
+        self.state.calls.lock().begun == 1
     }
 
     pub(crate) fn forget(&self, job: JobId) {
-        if lock(&self.state.calls).jobs.remove(&job) {
+        if self.state.calls.lock().jobs.remove(&job) {
             // The first message of a channel never waits, and a dead worker has nothing to forget.
             drop(self.state.link.open().send_value(&Call::Forget(job)).now_or_never());
         }
@@ -115,10 +115,10 @@ impl Worker {
             return;
         }
         let calls = &self.state.calls;
-        lock(calls).is_retired = true;
-        let patience = lock(calls).drain_time(Instant::now());
+        calls.lock().is_retired = true;
+        let patience = calls.lock().drain_time(Instant::now());
         let drained = async {
-            while !lock(calls).running.is_empty() {
+            while !calls.lock().running.is_empty() {
                 sleep(DRAIN_POLL).await;
             }
         };
@@ -147,7 +147,7 @@ impl Drop for Worker {
 
 impl Drop for CallGuard {
     fn drop(&mut self) {
-        lock(&self.worker.state.calls).running.remove(&self.channel.id());
+        self.worker.state.calls.lock().running.remove(&self.channel.id());
         if !self.has_succeeded {
             self.channel.cancel();
             self.worker.runtime.spawn(self.worker.clone().enforce_cancel(self.channel.clone(), self.log.take()));
@@ -157,11 +157,11 @@ impl Drop for CallGuard {
 
 impl WorkerState {
     pub(crate) fn attempt_of_call(&self, channel: u64) -> Option<Arc<ShippedAttempt>> {
-        lock(&self.calls).running.get(&channel)?.attempt.clone()
+        self.calls.lock().running.get(&channel)?.attempt.clone()
     }
 
     pub(crate) fn attempt_of_job(&self, job: JobId) -> Option<Arc<ShippedAttempt>> {
-        lock(&self.calls).running.values().flat_map(|call| &call.attempt).find(|attempt| attempt.job() == job).cloned()
+        self.calls.lock().running.values().flat_map(|call| &call.attempt).find(|attempt| attempt.job() == job).cloned()
     }
 }
 

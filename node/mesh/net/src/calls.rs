@@ -11,13 +11,14 @@ mod serve;
 
 use std::collections::HashMap;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use futures::io::ReadHalf;
 use futures::{AsyncReadExt, AsyncWrite};
 use libp2p::Stream;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_types::wire::FRAME_BYTES_MAX;
 use shoal_types::{Error, PeerId, Result};
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -94,7 +95,7 @@ impl Calls {
     }
 
     fn pending(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<Result<Bytes>>>> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pending.lock()
     }
 }
 

@@ -20,13 +20,14 @@ mod reuse;
 
 use std::collections::HashMap;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{AsyncReadExt, AsyncWriteExt};
 use libp2p::Stream;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::{Flow, Inbound};
 use shoal_relay::Envelope;
 use shoal_types::wire::FRAME_BYTES_MAX;
@@ -72,7 +73,7 @@ impl Default for Flows {
 
 impl Flows {
     fn waiting(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<FlowReply>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 }
 

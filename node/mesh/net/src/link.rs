@@ -1,11 +1,12 @@
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use libp2p::swarm::ConnectionId;
 use libp2p::{Stream, StreamProtocol};
+use parking_lot::Mutex;
 use shoal_types::{Error, PeerId, PeerInfo, Result};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
@@ -199,7 +200,7 @@ impl Link {
     }
 
     pub(crate) fn take_feeds(&self) -> Option<LinkQueues> {
-        self.feeds.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.feeds.lock().take()
     }
 }
 

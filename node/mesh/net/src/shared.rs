@@ -3,10 +3,11 @@
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use libp2p::swarm::ConnectionId;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::Inbound;
 use shoal_types::{Error, PeerId, PeerInfo, Result};
 use tokio::sync::{Notify, Semaphore, mpsc};
@@ -85,7 +86,7 @@ impl NetState {
 
     /// Never held across an await, and nothing under it can panic halfway.
     pub(crate) fn links(&self) -> MutexGuard<'_, Links> {
-        self.links.lock().unwrap_or_else(PoisonError::into_inner)
+        self.links.lock()
     }
 
     /// Where others can reach this peer: what its owner says, then what it listens at.
@@ -102,27 +103,27 @@ impl NetState {
     }
 
     pub(crate) fn listening(&self) -> MutexGuard<'_, OwnAddresses> {
-        self.listening.lock().unwrap_or_else(PoisonError::into_inner)
+        self.listening.lock()
     }
 
     /// What this peer says of itself, as of now.
     pub(crate) fn info(&self) -> PeerInfo {
-        let info = self.info.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let info = self.info.lock().clone();
         PeerInfo { addresses: self.addresses(), ..info }
     }
 
     /// The secrets that admit now, the present one first.
     pub(crate) fn secrets(&self) -> Vec<Secret> {
-        self.secrets.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.secrets.lock().clone()
     }
 
     /// From now on these admit. Links that are there stay.
     pub(crate) fn admit_by(&self, secrets: Vec<Secret>) {
-        *self.secrets.lock().unwrap_or_else(PoisonError::into_inner) = secrets;
+        *self.secrets.lock() = secrets;
     }
 
     pub(crate) fn present(&self, info: PeerInfo) {
-        *self.info.lock().unwrap_or_else(PoisonError::into_inner) = PeerInfo { id: self.local, ..info };
+        *self.info.lock() = PeerInfo { id: self.local, ..info };
     }
 
     /// A link of this role, dialing the peer if need be. Waits while one is
@@ -285,9 +286,7 @@ impl NetState {
     fn complain(&self, address: String, refused: &RefusalReport) {
         let why = refused.to_string();
         tracing::debug!(address, why, "not admitted");
-        if refused.is_news()
-            && self.reports.lock().unwrap_or_else(PoisonError::into_inner).is_fresh(&address, &why, Instant::now())
-        {
+        if refused.is_news() && self.reports.lock().is_fresh(&address, &why, Instant::now()) {
             self.tell(Inbound::Refused { address, why });
         }
     }

@@ -1,10 +1,11 @@
 //! Holds all sockets of a process to the rate of one line, so that a benchmark on loopback meets a network's limit.
 
 use std::pin::Pin;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 /// The variable with the bytes a second that a process sends, and as many that it receives.
@@ -47,7 +48,7 @@ impl Throttle {
 
     pub(crate) fn charge(&mut self, bytes: usize) {
         let Some(line) = self.line else { return };
-        let (now, mut free_at) = (Instant::now(), line.free_at.lock().unwrap_or_else(PoisonError::into_inner));
+        let (now, mut free_at) = (Instant::now(), line.free_at.lock());
         *free_at = now.max(*free_at) + Duration::from_secs_f64(bytes as f64 / line.bytes_per_second);
         self.pause = (*free_at > now + BURST).then(|| Box::pin(sleep_until(*free_at - BURST)));
     }

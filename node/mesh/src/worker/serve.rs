@@ -3,9 +3,10 @@
 use std::io::{self, Write};
 use std::os::fd::{FromRawFd, RawFd};
 use std::os::unix::net::UnixStream;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::{FutureExt, StreamExt, future};
+use parking_lot::Mutex;
 use shoal_chunker::SpoolDir;
 use shoal_tasks::worker::{CountedThreads, Link, PeerClient, Setup, Side, VERSION, answer_call};
 use shoal_tasks::{TaskCompute, TaskComputeConfig, Tasks};

@@ -1,8 +1,9 @@
 //! Keeps a file that is deleted when other programs have taken all of the disk, so that objects can still be removed.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_ports::Disk;
 
 const FILE: &str = "ballast";
@@ -24,7 +25,7 @@ impl Ballast {
 
     /// Writes the file, unless it is there or room is short. It is never synced.
     pub(crate) fn restore(&self) {
-        let mut is_whole = self.is_whole.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut is_whole = self.is_whole.lock();
         if !*is_whole && self.disk.free_bytes().is_ok_and(|free_bytes| free_bytes >= 4 * Self::BYTES) {
             *is_whole = self.write().inspect_err(|error| tracing::info!(%error, "could not write the ballast")).is_ok();
         }
@@ -32,7 +33,7 @@ impl Ballast {
 
     /// Deletes the file. Returns whether it was there.
     pub(crate) fn release(&self) -> bool {
-        let mut is_whole = self.is_whole.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut is_whole = self.is_whole.lock();
         *is_whole = false;
         self.disk.remove(FILE).is_ok()
     }

@@ -11,10 +11,11 @@ mod quarantine;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::{Disk, DiskFile};
 use shoal_types::{ChunkId, Error, Layout, ReplicationFactor, Result, SliceProof};
 
@@ -143,7 +144,7 @@ impl Chunks {
         let tmp = format!("{TMP}/{}", self.next_tmp.fetch_add(1, Ordering::Relaxed));
         let kept = self.write_tmp(&tmp, bytes).and_then(|()| self.adopt(&tmp, id, bytes.len() as u32, copies));
         if let Err(Error::DiskFailed { .. }) = kept {
-            *lock(&self.refused) = Some(id);
+            *self.refused.lock() = Some(id);
         }
         if kept.is_err() {
             // Best effort: what stays is removed at the next open.
@@ -186,7 +187,7 @@ impl Chunks {
         }
         // Another may have come in between; then it is replaced, under one name.
         let before = self.index().get(id);
-        let wanted = lock(&self.wanted).remove(&id);
+        let wanted = self.wanted.lock().remove(&id);
         let usual = self.usual.load(Ordering::Relaxed);
         let copies = [before.map(|before| before.copies), wanted]
             .into_iter()
@@ -239,7 +240,7 @@ impl Chunks {
 
     /// Whether a copy of a chunk was set aside, and none has come since.
     pub(crate) fn is_set_aside(&self, id: ChunkId) -> bool {
-        lock(&self.wanted).contains_key(&id)
+        self.wanted.lock().contains_key(&id)
     }
 
     fn sync_dir(&self, dir: &str) -> Result<()> {
@@ -265,7 +266,7 @@ impl Chunks {
         if let Some(part) = without_loading() {
             return Ok(Some(part));
         }
-        let _one_at_a_time = lock(&self.loading[shard_of(id)]);
+        let _one_at_a_time = self.loading[shard_of(id)].lock();
         if let Some(part) = without_loading() {
             return Ok(Some(part));
         }
@@ -326,7 +327,7 @@ impl Chunks {
         let removed = self.index().remove(id);
         if let Some(removed) = removed {
             SavedLengths::remove(&*self.disk);
-            let mut wanted = lock(&self.wanted);
+            let mut wanted = self.wanted.lock();
             if wanted.len() < WANTED_MAX {
                 wanted.insert(id, removed.copies);
             }
@@ -377,7 +378,7 @@ impl Chunks {
         self.health.writable()?;
         let _shard = self.shard(id);
         self.cache.remove(id);
-        let set_aside = lock(&self.wanted).remove(&id);
+        let set_aside = self.wanted.lock().remove(&id);
         let Some(entry) = self.index().remove(id) else {
             if let Some(copies) = set_aside {
                 // One that could not be read may be there still. If it stays, the next start finds it.
@@ -390,7 +391,7 @@ impl Chunks {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 // The file is still there, and a later round removes it.
                 self.index().insert(id, entry);
-                *lock(&self.refused) = Some(id);
+                *self.refused.lock() = Some(id);
                 return Err(self.health.error("cannot remove a chunk", &error));
             }
             Ok(()) | Err(_) => {}
@@ -402,14 +403,14 @@ impl Chunks {
     pub(crate) fn list_set_aside(&self) -> Result<Vec<ChunkId>> {
         let mut ids =
             self.quarantine.list().map_err(|error| self.health.error("cannot list the quarantine", &error))?;
-        ids.extend(lock(&self.wanted).keys());
+        ids.extend(self.wanted.lock().keys());
         Ok(ids)
     }
 
     /// Deletes the copies of a chunk that were set aside. A good copy stays.
     pub(crate) fn delete_set_aside(&self, id: ChunkId) -> Result<()> {
         let _shard = self.shard(id);
-        if let Some(copies) = lock(&self.wanted).remove(&id) {
+        if let Some(copies) = self.wanted.lock().remove(&id) {
             // Only a copy that could not be read is still in its place.
             let _ = self.disk.remove(&path::file(id, copies));
         }
@@ -437,11 +438,11 @@ impl Chunks {
     }
 
     fn index(&self) -> MutexGuard<'_, Index> {
-        lock(&self.index)
+        self.index.lock()
     }
 
     fn shard(&self, id: ChunkId) -> MutexGuard<'_, Shard> {
-        lock(&self.shards[shard_of(id)])
+        self.shards[shard_of(id)].lock()
     }
 }
 
@@ -451,11 +452,6 @@ fn read_range(file: &dyn DiskFile, range: Range<usize>) -> io::Result<Bytes> {
 
 fn shard_of(id: ChunkId) -> usize {
     usize::from(id.as_bytes()[0]) % SHARDS
-}
-
-/// A thread that panicked left no half-made change behind: every guarded change is one step.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether an error is about this copy, not about the process or the disk as a whole.

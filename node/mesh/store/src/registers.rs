@@ -28,9 +28,10 @@ mod row;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use shoal_ports::{Disk, RegisterPut, WritePriority};
 use shoal_types::{Ballot, Error, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan, Result};
@@ -116,7 +117,7 @@ impl Registers {
     }
 
     pub(crate) fn forget(&self, keys: &[RegisterKey], horizon: Ballot) -> Result<()> {
-        let mut durable = self.horizon.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut durable = self.horizon.lock();
         let mut rows = BTreeMap::new();
         for key in keys {
             let key = key::encode(key);
@@ -132,11 +133,11 @@ impl Registers {
     }
 
     pub(crate) fn horizon(&self) -> Ballot {
-        *self.horizon.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.horizon.lock()
     }
 
     pub(crate) fn clear(&self) -> Result<()> {
-        let mut durable = self.horizon.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut durable = self.horizon.lock();
         for table in [Table::Registers, Table::Promises] {
             loop {
                 let rows = self.journal.scan(table, &[], Some(key::LAST_LAYOUT), Self::CLEARED_AT_ONCE)?;

@@ -57,8 +57,3 @@ pub use returns::{Outcome, Values};
 pub use shipping::ShippingOptions;
 pub use submission::Submission;
 pub use task::{Function, Map, MapReduce, Pipeline, Task, Value};
-
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    // No user code runs under a lock, and each change is whole.
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-}

@@ -5,15 +5,14 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use bytes::{Buf, Bytes, BytesMut};
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use shoal_chunker::{Spool, SpoolDir};
 use shoal_ports::{Compute, FrameStream, Spawner};
 use shoal_types::{Error, Result};
-
-use crate::lock;
 
 /// The usual length of all frames of a run but the last.
 const FRAME_BYTES: usize = 256 << 10;
@@ -69,7 +68,7 @@ impl Frame {
     fn read(self) -> Result<Bytes> {
         match self {
             Self::Memory(bytes) => Ok(bytes),
-            Self::Disk { file, start, end } => lock(&file).read(start, end),
+            Self::Disk { file, start, end } => file.lock().read(start, end),
         }
     }
 }
@@ -91,7 +90,7 @@ impl FrameStore {
 
     /// Blocks.
     fn keep_on_disk(&self, bytes: &[u8]) -> Result<Frame> {
-        let mut spool = lock(&self.file);
+        let mut spool = self.file.lock();
         let start = spool.len();
         spool.push(bytes)?;
         self.budget.spilled_bytes.fetch_add(bytes.len() as u64, Relaxed);

@@ -4,8 +4,9 @@
 //! may hold a multiple of what is free. The first one gets at most a half, the next a half of the rest, and so on.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_types::{Error, PeerId};
 
 use crate::{Account, Client, Purpose};
@@ -43,7 +44,7 @@ impl ClientBudget {
 
     /// Sets the size of the budget. Existing charges stay.
     pub fn limit(&self, bytes_max: usize) {
-        self.lock().bytes_max = bytes_max;
+        self.0.lock().bytes_max = bytes_max;
     }
 
     pub fn account(&self, client: Client, purpose: Purpose) -> Account {
@@ -52,26 +53,26 @@ impl ClientBudget {
 
     /// The bytes that are charged now.
     pub fn bytes(&self) -> usize {
-        self.lock().bytes
+        self.0.lock().bytes
     }
 
     pub fn bytes_max(&self) -> usize {
-        self.lock().bytes_max
+        self.0.lock().bytes_max
     }
 
     /// How many charges were refused for now. Listeners make room when it rises.
     pub fn refusals(&self) -> u64 {
-        self.lock().refusals
+        self.0.lock().refusals
     }
 
     /// Returns the retryable error for a client that the peer has no room for.
     pub fn overloaded(&self, why: String) -> Error {
-        Error::NotReady { peer: self.lock().peer, why }
+        Error::NotReady { peer: self.0.lock().peer, why }
     }
 
     /// Changes a charge from `old` to `new` bytes, if the account may hold them or `is_forced`.
     pub(crate) fn change(&self, account: &Account, old: usize, new: usize, is_forced: bool) -> bool {
-        let (ledger, key) = (&mut *self.lock(), (account.client, account.purpose));
+        let (ledger, key) = (&mut *self.0.lock(), (account.client, account.purpose));
         let held = (ledger.accounts.get(&key).copied().unwrap_or(0) - old).saturating_add(new);
         let bytes = (ledger.bytes - old).saturating_add(new);
         if new > old && !is_forced && !ledger.allows(account.purpose, held, bytes) {
@@ -87,7 +88,7 @@ impl ClientBudget {
 
     /// Returns the error for a charge of `bytes` that was not granted.
     pub(crate) fn refuse(&self, account: &Account, bytes: usize) -> Error {
-        let (ledger, noun) = (&mut *self.lock(), account.purpose.noun());
+        let (ledger, noun) = (&mut *self.0.lock(), account.purpose.noun());
         let mib = |bytes: usize| bytes.div_ceil(1 << 20);
         if !ledger.allows(account.purpose, bytes, bytes) {
             let what = format!("{} MiB is more than a client may hold at this peer for {noun}", mib(bytes));
@@ -102,10 +103,6 @@ impl ClientBudget {
             mib(ledger.bytes_max)
         );
         Error::NotReady { peer: ledger.peer, why }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Ledger> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

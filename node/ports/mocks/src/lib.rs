@@ -6,12 +6,13 @@
 //! This crate is internal to Shoal and may change in any release.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
+use parking_lot::Mutex;
 use shoal_messages::Response;
 use shoal_ports::{
     BoxFuture, Clock, Cut, Cutter, Flow, FlowReader, FlowWriter, FrameStream, Inbound, Planning, Ports, RegisterPut,
@@ -58,10 +59,6 @@ pub fn ports(transport: Arc<Network>) -> Ports {
         spawner: Arc::new(Tasks::default()),
         files: None,
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A network without other peers, unless set otherwise.
@@ -125,7 +122,7 @@ impl Network {
 
     /// Sets the answer to calls.
     pub fn answers(&self, answer: Response) {
-        *lock(&self.answer) = answer;
+        *self.answer.lock() = answer;
     }
 
     pub fn opens_nothing(&self) {
@@ -138,7 +135,7 @@ impl Network {
 
     /// Something comes from another peer.
     pub async fn comes(&self, event: Inbound) {
-        let events = lock(&self.events).clone();
+        let events = self.events.lock().clone();
         assert!(events.unwrap().send(event).await.is_ok());
     }
 }
@@ -173,7 +170,7 @@ impl Transport for Network {
             }
             None => {
                 self.answered.fetch_add(1, Ordering::Relaxed);
-                Response::encode(&Ok(lock(&self.answer).clone()))
+                Response::encode(&Ok(self.answer.lock().clone()))
             }
         };
         std::future::ready(answer).boxed()
@@ -213,7 +210,7 @@ impl Transport for Network {
     }
 
     fn close(&self) -> BoxFuture<'static, ()> {
-        lock(&self.events).take();
+        self.events.lock().take();
         std::future::ready(()).boxed()
     }
 }
@@ -265,19 +262,19 @@ impl Store {
 
 impl shoal_ports::Store for Store {
     fn chunk_put(&self, id: ChunkId, bytes: &[u8]) -> Result<()> {
-        lock(&self.chunks).insert(id, Bytes::copy_from_slice(bytes));
+        self.chunks.lock().insert(id, Bytes::copy_from_slice(bytes));
         Ok(())
     }
 
     fn chunk_len(&self, id: ChunkId) -> Result<Option<u32>> {
-        Ok(lock(&self.chunks).get(&id).map(|bytes| bytes.len() as u32))
+        Ok(self.chunks.lock().get(&id).map(|bytes| bytes.len() as u32))
     }
 
     fn chunk_get(&self, id: ChunkId, range: Option<(u32, u32)>) -> Result<Option<Bytes>> {
         let cut = |bytes: &Bytes| {
             range.map_or(bytes.clone(), |(from, to)| bytes.slice(from as usize..(to as usize).min(bytes.len())))
         };
-        Ok(lock(&self.chunks).get(&id).map(cut))
+        Ok(self.chunks.lock().get(&id).map(cut))
     }
 
     fn chunk_is_set_aside(&self, _: ChunkId) -> Result<bool> {
@@ -286,25 +283,25 @@ impl shoal_ports::Store for Store {
     }
 
     fn chunk_delete(&self, id: ChunkId) -> Result<()> {
-        lock(&self.chunks).remove(&id);
+        self.chunks.lock().remove(&id);
         Ok(())
     }
 
     fn chunk_list(&self, after: Option<ChunkId>, limit: usize) -> Result<Vec<ChunkId>> {
-        Ok(lock(&self.chunks).keys().filter(|id| Some(**id) > after).take(limit).copied().collect())
+        Ok(self.chunks.lock().keys().filter(|id| Some(**id) > after).take(limit).copied().collect())
     }
 
     fn register_get(&self, key: &RegisterKey) -> Result<Option<RegisterEntry>> {
-        Ok(lock(&self.registers).get(key).cloned())
+        Ok(self.registers.lock().get(key).cloned())
     }
 
     fn register_put(&self, puts: &[RegisterPut]) -> Result<()> {
-        lock(&self.registers).extend(puts.iter().map(|put| (put.entry.key.clone(), put.entry.clone())));
+        self.registers.lock().extend(puts.iter().map(|put| (put.entry.key.clone(), put.entry.clone())));
         Ok(())
     }
 
     fn register_forget(&self, keys: &[RegisterKey], _: Ballot) -> Result<()> {
-        lock(&self.registers).retain(|key, _| !keys.contains(key));
+        self.registers.lock().retain(|key, _| !keys.contains(key));
         Ok(())
     }
 
@@ -313,7 +310,7 @@ impl shoal_ports::Store for Store {
     }
 
     fn register_clear(&self) -> Result<()> {
-        lock(&self.registers).retain(|key, _| matches!(key, RegisterKey::Layout(..)));
+        self.registers.lock().retain(|key, _| matches!(key, RegisterKey::Layout(..)));
         Ok(())
     }
 
@@ -324,18 +321,18 @@ impl shoal_ports::Store for Store {
         limit: usize,
     ) -> Result<Vec<RegisterEntry>> {
         self.scans.fetch_add(1, Ordering::Relaxed);
-        let registers = lock(&self.registers);
+        let registers = self.registers.lock();
         let is_behind =
             |key: &RegisterKey| span.contains(key) && after.is_none_or(|after| key.place().as_ref() > Some(after));
         Ok(registers.values().filter(|entry| is_behind(&entry.key)).take(limit).cloned().collect())
     }
 
     fn note_get(&self, name: &str) -> Result<Option<Bytes>> {
-        Ok(lock(&self.notes).get(name).cloned())
+        Ok(self.notes.lock().get(name).cloned())
     }
 
     fn note_put(&self, name: &str, value: &[u8]) -> Result<()> {
-        lock(&self.notes).insert(name.into(), Bytes::copy_from_slice(value));
+        self.notes.lock().insert(name.into(), Bytes::copy_from_slice(value));
         Ok(())
     }
 
@@ -476,7 +473,7 @@ pub struct Hurry(Mutex<Duration>);
 
 impl Clock for Hurry {
     fn now(&self) -> Duration {
-        *lock(&self.0)
+        *self.0.lock()
     }
 
     fn wall_ms(&self) -> u64 {
@@ -484,7 +481,7 @@ impl Clock for Hurry {
     }
 
     fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
-        *lock(&self.0) += delay;
+        *self.0.lock() += delay;
         std::future::ready(()).boxed()
     }
 }
@@ -505,7 +502,7 @@ pub struct Tasks(Mutex<Vec<AbortHandle>>);
 
 impl Tasks {
     pub fn abort_all(&self) {
-        for task in lock(&self.0).drain(..) {
+        for task in self.0.lock().drain(..) {
             task.abort();
         }
     }
@@ -514,7 +511,7 @@ impl Tasks {
 impl Spawner for Tasks {
     fn spawn(&self, _: &'static str, task: BoxFuture<'static, ()>) -> TaskHandle {
         let handle = tokio::spawn(task).abort_handle();
-        lock(&self.0).push(handle.clone());
+        self.0.lock().push(handle.clone());
         TaskHandle::new(move || handle.abort())
     }
 

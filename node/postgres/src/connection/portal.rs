@@ -1,8 +1,9 @@
 //! Prepared statements, and portals: statements with their values, and then with their rows.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use serde_json::value::RawValue;
 use shoal_budget::FREE_BYTES;
 
@@ -65,8 +66,8 @@ impl Prepared {
         }
     }
 
-    pub(super) fn last_told(&self) -> std::sync::MutexGuard<'_, Option<Vec<Column>>> {
-        self.last_told.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn last_told(&self) -> parking_lot::MutexGuard<'_, Option<Vec<Column>>> {
+        self.last_told.lock()
     }
 
     pub(super) fn held_bytes(&self) -> usize {

@@ -1,7 +1,7 @@
 //! What every module of a peer uses: the node with its configuration, clock and RPC
 //! client, and views of the members and the layout.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::Mutex;
 
 pub mod actor_handle;
 pub mod background;
@@ -34,8 +34,3 @@ pub mod watch;
 /// An `async fn` is compiled again in every crate that polls it, with all that it awaits. A function
 /// that returns this box is compiled once, in its own crate, as long as it has no type parameters.
 pub type ServiceFuture<'a, T> = futures::future::BoxFuture<'a, T>;
-
-/// The value behind a lock. What it guards is whole even if a holder panicked.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

@@ -15,7 +15,9 @@ pub mod witness_note;
 mod witnesses;
 
 use std::ops::Deref;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::common::actor_handle::ActorHandle;
 use crate::common::gauge::{Gauge, Level};

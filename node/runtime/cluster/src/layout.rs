@@ -21,14 +21,14 @@ pub mod unavailable;
 mod unstored;
 
 use std::ops::Deref;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use ractor::call;
 use shoal_types::{Error, Layout, LayoutId, PeerId, Result};
 
 use crate::common::actor_handle::ActorHandle;
 use crate::common::gauge::{Gauge, Level};
-use crate::common::lock;
 use crate::common::node::Node;
 use crate::consensus::Consensus;
 use crate::layout::manager::LayoutMsg;
@@ -106,17 +106,17 @@ impl Layouts {
     /// Why the layout in force was not replaced when that was tried last.
     pub fn transition_error(&self) -> Option<Error> {
         let ours = self.layout()?.id();
-        lock(&self.transition_error).clone().filter(|(of, _)| *of == ours).map(|(_, why)| why)
+        self.transition_error.lock().clone().filter(|(of, _)| *of == ours).map(|(_, why)| why)
     }
 
     /// Notes that another mesh with the same secret was met, or none any more.
     fn set_foreign_cluster(&self, foreign_cluster: Option<ForeignCluster>) {
-        *lock(&self.foreign_cluster) = foreign_cluster;
+        *self.foreign_cluster.lock() = foreign_cluster;
     }
 
     /// Another mesh with the same secret, if one was met.
     pub fn foreign_cluster(&self) -> Option<ForeignCluster> {
-        *lock(&self.foreign_cluster)
+        *self.foreign_cluster.lock()
     }
 
     /// How full its queues are.

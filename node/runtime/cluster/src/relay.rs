@@ -6,12 +6,13 @@ mod forward;
 mod receive;
 mod send;
 
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::channel::mpsc;
 use futures::future::FutureExt;
+use parking_lot::Mutex;
 use shoal_messages::Gossip;
 use shoal_ports::{Clock, Inbound, Ports, Spawner, Transport};
 pub use shoal_relay::RelayedPair;
@@ -20,7 +21,6 @@ use shoal_types::{Health, PeerId, PeerInfo, PeerMap, wire};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::common::config::PeerConfig;
-use crate::common::lock;
 use crate::relay::forward::Forwarding;
 
 /// [`Inbound::Up`] and [`Inbound::Down`] of links and routes. Read them before the transport's next event; each
@@ -73,17 +73,17 @@ impl Relays {
 
     /// Only the first call gets them.
     pub fn take_link_events(&self) -> Option<LinkEvents> {
-        lock(&self.unread_link_events).take()
+        self.unread_link_events.lock().take()
     }
 
     /// The peers that this one reaches through a relay.
     pub fn own_pairs(&self) -> Vec<RelayedPair> {
-        lock(&self.routes).pairs(self.local()).collect()
+        self.routes.lock().pairs(self.local()).collect()
     }
 
     /// The pairs that talk through this peer.
     pub fn served_pairs(&self) -> Vec<RelayedPair> {
-        lock(&self.users).pairs(self.local()).collect()
+        self.users.lock().pairs(self.local()).collect()
     }
 
     pub(crate) fn set_health(&self, peer: PeerId, health: Health) {
@@ -96,7 +96,7 @@ impl Relays {
 
     /// Gives the routes an event, and performs what follows. The lock keeps the actions of two events in order.
     fn change(&self, event: impl FnOnce(&mut Routes, Duration)) {
-        let mut routes = lock(&self.routes);
+        let mut routes = self.routes.lock();
         event(&mut routes, self.clock.now());
         routes.take_actions().into_iter().for_each(|action| self.perform(action));
         drop(routes);
@@ -109,7 +109,7 @@ impl Relays {
         match action {
             Action::Up { peer, info } => report(Inbound::Up { peer, info }),
             Action::Down { peer } => {
-                lock(&self.call_rooms).swap_remove(&peer);
+                self.call_rooms.lock().swap_remove(&peer);
                 report(Inbound::Down { peer });
             }
             Action::Search { peer, search, candidates } => {

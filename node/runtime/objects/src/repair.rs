@@ -14,9 +14,10 @@ pub(crate) mod source;
 pub(crate) mod throttle;
 
 use std::ops::Deref;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
 
+use parking_lot::Mutex;
 use shoal_cluster::common::merkle::PublishedTrees;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::layout::Layouts;

@@ -31,10 +31,11 @@ mod waker;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::channel::mpsc::UnboundedSender;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use shoal_actor::{
     ActorClass, Batch, Call, Creation, DeadLetterAction, Delivery, Head, Outcome, Replies, ShippedCode, ShippedFiles,

@@ -2,11 +2,10 @@
 //! answer holds for the incarnation that gave it.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_messages::{Request, Response};
 use shoal_types::{ErrorClass, JobId, PeerId, Result};
 
@@ -25,14 +24,14 @@ pub(crate) struct ProgramPeers(Mutex<BTreeMap<PeerId, (u64, bool)>>);
 impl ProgramPeers {
     /// What this incarnation of a peer has answered.
     pub(crate) fn known(&self, peer: PeerId, incarnation: u64) -> Option<bool> {
-        lock(&self.0).get(&peer).filter(|(known, _)| *known == incarnation).map(|(_, runs)| *runs)
+        self.0.lock().get(&peer).filter(|(known, _)| *known == incarnation).map(|(_, runs)| *runs)
     }
 
     /// Those that run programs, beginning at another one for each job: many small jobs
     /// spread over them.
     pub(crate) fn in_turn(&self, job: JobId) -> Vec<PeerId> {
         let mut peers: Vec<PeerId> =
-            lock(&self.0).iter().filter(|(_, (_, runs))| *runs).map(|(peer, _)| *peer).collect();
+            self.0.lock().iter().filter(|(_, (_, runs))| *runs).map(|(peer, _)| *peer).collect();
         // Its id is random.
         let turn: usize = job.as_bytes().iter().copied().map(usize::from).sum();
         let first = turn % peers.len().max(1);
@@ -55,7 +54,7 @@ impl KnownCapabilities {
             Err(error) if error.class() == ErrorClass::Retry => return Err(error),
             Ok(_) | Err(_) => false,
         };
-        lock(&self.program_peers.0).insert(peer, (incarnation, runs));
+        self.program_peers.0.lock().insert(peer, (incarnation, runs));
         Ok(runs)
     }
 
@@ -63,7 +62,9 @@ impl KnownCapabilities {
     /// within a second is left out.
     pub(crate) async fn program_peers(&self) -> Vec<PeerId> {
         let mut peers: Vec<(PeerId, u64)> = self.members.look(|table| {
-            lock(&self.program_peers.0)
+            self.program_peers
+                .0
+                .lock()
                 .retain(|peer, _| *peer == self.me || table.live().any(|(live, _)| live == *peer));
             table.live().filter_map(|(peer, entry)| Some((peer, entry.info.as_ref()?.incarnation))).collect()
         });

@@ -1,11 +1,11 @@
 //! Asks peers whether they can run a shipment, and remembers their answers for all of its jobs.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_messages::{Capability, Request, Response, release_of};
 use shoal_types::{Error, ErrorClass, Fitness, PeerId, Shipment};
 
@@ -59,7 +59,7 @@ impl KnownCapabilities {
                 _ => survey.preparing.push(peer),
             }
         }
-        if let Some(answers) = lock(&self.shipment_answers.0).get(&shipment.id) {
+        if let Some(answers) = self.shipment_answers.0.lock().get(&shipment.id) {
             let mut fit = answers.by_peer.iter().filter(|(_, answer)| matches!(answer.fitness, Fitness::Ready { .. }));
             survey.misses_fit_peer = fit.any(|(peer, _)| !survey.ready.contains_key(peer));
         }
@@ -71,7 +71,7 @@ impl KnownCapabilities {
         let began = self.ports.clock.now();
         loop {
             let survey = self.survey_fitness(shipment);
-            let first_ready = lock(&self.shipment_answers.0).get(&shipment.id).and_then(|answers| answers.first_ready);
+            let first_ready = self.shipment_answers.0.lock().get(&shipment.id).and_then(|answers| answers.first_ready);
             let deadline = first_ready.map_or(began + FIRST_ANSWER_WAIT, |ready| ready + LATER_ANSWERS_WAIT);
             if survey.preparing.is_empty() || self.ports.clock.now() >= deadline {
                 return survey;
@@ -99,7 +99,7 @@ impl KnownCapabilities {
     /// Returns the latest answer of this incarnation of a peer, and asks it in the background if that is due.
     fn shipment_fitness(self: &Arc<Self>, peer: PeerId, incarnation: u64, shipment: &Arc<Shipment>) -> Fitness {
         let now = self.ports.clock.now();
-        let mut all = lock(&self.shipment_answers.0);
+        let mut all = self.shipment_answers.0.lock();
         if !all.contains_key(&shipment.id) {
             all.retain(|_, answers| now < answers.last_used + ANSWERS_KEPT);
         }
@@ -158,7 +158,7 @@ impl KnownCapabilities {
 
     fn remember_fitness(&self, peer: PeerId, incarnation: u64, shipment: &Shipment, fitness: Fitness) {
         let now = self.ports.clock.now();
-        let mut all = lock(&self.shipment_answers.0);
+        let mut all = self.shipment_answers.0.lock();
         let Some(Answers { by_peer, first_ready, .. }) = all.get_mut(&shipment.id) else { return };
         let Some(answer) = by_peer.get_mut(&peer).filter(|answer| answer.incarnation == incarnation) else { return };
         answer.ask_at = match &fitness {

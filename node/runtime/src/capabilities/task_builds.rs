@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use shoal_cluster::common::lock;
 use shoal_messages::Capability;
 use shoal_types::{BuildRule, Error, JobWork, PeerId, PeerInfo};
 
@@ -81,7 +80,7 @@ impl KnownCapabilities {
 
     /// Logs a warning about builds, unless an earlier job has had the same.
     pub(crate) fn warn_once(&self, warning: &str) {
-        let mut logged = lock(&self.logged_warnings);
+        let mut logged = self.logged_warnings.lock();
         if logged.len() >= LOGGED_WARNINGS_MAX {
             logged.clear();
         }

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
-use shoal_cluster::common::lock;
 use shoal_ports::FrameStream;
 use shoal_types::{Caller, Error, InputPin, JobEvent, JobId, JobState, JobSummary, Result};
 
@@ -112,7 +111,7 @@ impl Jobs {
 
     /// Exchanges the claim of a job that this peer coordinates.
     pub(crate) fn replace_claim(&self, job: JobId, claim: Option<Claim>) -> Option<Claim> {
-        std::mem::replace(&mut lock(&self.inner).running.get_mut(&job)?.claim, claim)
+        std::mem::replace(&mut self.inner.lock().running.get_mut(&job)?.claim, claim)
     }
 
     /// Passes on all frames of a job's answer, and fulfils the job's claim if it has one.

@@ -9,12 +9,12 @@ mod table_trash;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures::{FutureExt, StreamExt};
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_glob::Glob;
 use shoal_messages::ScanDetail;
 use shoal_objects::gc::holds::Hold;
@@ -127,11 +127,11 @@ impl Tables {
         }
         match self.jobs.find_answer(&plan, &self.planned, self.query.task_memory_bytes).await {
             Lookup::Hit(frames) => {
-                lock(&self.known).report.count(ProgramReport::REUSED, "answers", 1);
+                self.known.lock().report.count(ProgramReport::REUSED, "answers", 1);
                 self.jobs.ports.compute.plan_kept_answer(&plan, frames)
             }
             Lookup::Miss(claim) => {
-                lock(&self.known).claim = claim;
+                self.known.lock().claim = claim;
                 Ok(plan)
             }
         }
@@ -139,19 +139,19 @@ impl Tables {
 
     /// The claim on the plan's answer, after a miss.
     pub(super) fn take_claim(&self) -> Option<Claim> {
-        lock(&self.known).claim.take()
+        self.known.lock().claim.take()
     }
 
     /// What planning and its subqueries have reused, and their requests to other stores.
     pub(crate) fn remote_report(&self) -> ProgramReport {
         let mut report = self.remote.report();
-        report.merge(&lock(&self.known).report);
+        report.merge(&self.known.lock().report);
         report
     }
 
     /// The chunks of all tables so far that have another number of copies than most.
     pub(crate) fn kept(&self) -> KeptCopies {
-        lock(&self.known).kept.clone()
+        self.known.lock().kept.clone()
     }
 }
 
@@ -184,7 +184,7 @@ impl Planning for Tables {
         async move {
             let mut claim = match jobs.find_answer(&plan, &whole, query.task_memory_bytes).await {
                 Lookup::Hit(frames) => {
-                    lock(&known).report.count(ProgramReport::REUSED, "subqueries", 1);
+                    known.lock().report.count(ProgramReport::REUSED, "subqueries", 1);
                     return Ok(frames);
                 }
                 Lookup::Miss(claim) => claim,
@@ -207,7 +207,7 @@ impl Planning for Tables {
                 }
             }
             let report = jobs.program_report(job).unwrap_or_default();
-            lock(&known).report.merge(&report);
+            known.lock().report.merge(&report);
             if let Some(claim) = claim {
                 claim.record(None);
             }
@@ -222,7 +222,7 @@ impl Planning for Tables {
         async move {
             let (job, frames) = statement.await?;
             if verifies && let Ok(report) = jobs.find_report(job).await {
-                lock(&known).report.merge(&report);
+                known.lock().report.merge(&report);
             }
             Ok(frames)
         }
@@ -307,7 +307,7 @@ impl Jobs {
     async fn retain_files(&self, files: &[TableFile], known: &Mutex<ResolvedTables>) -> Result<()> {
         let chunks = files.iter().filter_map(TableFile::manifest).flat_map(|manifest| &manifest.chunks);
         let hold = self.gc.holds.hold(chunks.map(|chunk| chunk.id).collect());
-        lock(known).holds.push(hold);
+        known.lock().holds.push(hold);
         for file in files {
             if let TableSource::Object(name, manifest) = &file.source {
                 let copies = match self.metadata.bucket_settings(&name.bucket_name()).await {
@@ -316,7 +316,7 @@ impl Jobs {
                     settings => settings?.copies(),
                 };
                 if copies != ReplicationFactor::DEFAULT {
-                    lock(known).kept.extend(manifest.chunks.iter().map(|chunk| (chunk.id, copies)));
+                    known.lock().kept.extend(manifest.chunks.iter().map(|chunk| (chunk.id, copies)));
                 }
             }
         }

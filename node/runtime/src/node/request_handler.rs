@@ -106,7 +106,7 @@ impl Services {
                 Ok(Response::ChunkSums(self.repair.chunk_trees.sums_unless(layout, from, branch, total)))
             }
             Request::CleanupStatus(layout) => Ok(Response::CleanupStatus(self.metadata.cleanup_status.is_done(layout))),
-            Request::Faces => Ok(Response::Faces(shoal_cluster::common::lock(&self.faces.own).clone())),
+            Request::Faces => Ok(Response::Faces(self.faces.own.lock().clone())),
             Request::MayConnect { kind, options } => self.streams.may_connect(kind, &options).map(|()| Response::Done),
             Request::Neighbours => Ok(Response::Neighbours(self.neighbours())),
             Request::RepairQuota { bytes } => Ok(Response::RetryAfter(self.repair.grant_quota(bytes))),

@@ -6,10 +6,10 @@
 //! Each site shares all blocks among its own peers in that way, so that no cached block crosses a slow line.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_cluster::common::lock;
 use shoal_cluster::common::sites::Sites;
 use shoal_types::{ChunkId, Layout, Member, MeshId, PeerId};
 
@@ -56,7 +56,7 @@ impl RemoteBlocks {
     }
 
     fn slot_owners(&self) -> SlotOwners {
-        let (version, mut known) = ((self.members.version(), self.sites_version()), lock(&self.block_owners.0));
+        let (version, mut known) = ((self.members.version(), self.sites_version()), self.block_owners.0.lock());
         known.take_if(|(of, _)| *of != version);
         known.get_or_insert_with(|| (version, SlotOwners::of(self.capabilities.same_build(), &self.sites()))).1.clone()
     }

@@ -5,13 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Mutex;
 
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::Shared;
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::{ChunkId, Error, Result};
 
 /// The bound until a peer is given another.
@@ -71,18 +70,18 @@ impl Default for RangeCache {
 
 impl RangeCache {
     pub(crate) fn usage(&self) -> RemoteCacheUsage {
-        lock(&self.0).usage
+        self.0.lock().usage
     }
 
     pub(crate) fn limit(&self, bytes_max: u64) {
-        let inner = &mut *lock(&self.0);
+        let inner = &mut *self.0.lock();
         inner.usage.bytes_max = bytes_max;
         inner.evict();
     }
 
     /// Returns the parts of a range within one block in their order, and the gaps among them.
     pub(crate) fn look_up(&self, block: ChunkId, range: Range<u64>) -> (Vec<Part>, Vec<Gap>) {
-        let inner = &mut *lock(&self.0);
+        let inner = &mut *self.0.lock();
         let (mut parts, mut gaps, mut at) = (Vec::new(), Vec::new(), range.start);
         while at < range.end {
             let before = inner.entries.range((block, 0)..=(block, at)).next_back();
@@ -107,7 +106,7 @@ impl RangeCache {
     /// Hands the bytes of a gap to those who wait for them. A failure is not kept.
     pub(crate) fn fill(&self, gap: Gap, content: Result<Bytes>) {
         if content.is_err() {
-            lock(&self.0).remove((gap.block, gap.range.start));
+            self.0.lock().remove((gap.block, gap.range.start));
         }
         // The range may have been evicted, and its readers cancelled.
         let _ = gap.sender.send(content);

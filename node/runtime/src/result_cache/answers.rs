@@ -15,12 +15,12 @@ mod keepers;
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_cluster::common::node::Node;
 use shoal_messages::Request;
 use shoal_types::{JobPlan, PeerId, ResultKey, wire};
@@ -69,12 +69,12 @@ impl KeptAnswers {
 
     /// Starts anew with this budget. With 0 this peer neither keeps answers nor asks for any.
     pub(crate) fn limit(&self, bytes_max: u64) {
-        *lock(&self.cache) = Some(AnswerCache::new(bytes_max));
+        *self.cache.lock() = Some(AnswerCache::new(bytes_max));
     }
 
     /// Drops all answers, and refuses those that are being computed.
     pub(crate) fn forget(&self) {
-        lock(&self.cache).iter_mut().for_each(AnswerCache::clear);
+        self.cache.lock().iter_mut().for_each(AnswerCache::clear);
     }
 
     /// Asks the keeper of a plan's answer. Any failure is a miss.
@@ -105,7 +105,7 @@ impl KeptAnswers {
 
     /// Tells all live peers to drop their answers. It waits for none: no plan names purged data any more.
     pub(crate) fn purge_answers(&self) {
-        if lock(&self.cache).is_none() {
+        if self.cache.lock().is_none() {
             return;
         }
         self.forget();
@@ -120,7 +120,7 @@ impl KeptAnswers {
     }
 
     fn may_reuse(&self, plan: &JobPlan) -> bool {
-        let is_on = lock(&self.cache).as_ref().is_some_and(AnswerCache::is_on);
+        let is_on = self.cache.lock().as_ref().is_some_and(AnswerCache::is_on);
         let mut traits = plan.stages.iter().rev().map(|stage| self.ports.compute.stage_traits(stage));
         is_on && traits.all(|traits| traits.is_ok_and(|traits| traits.is_reusable))
     }

@@ -3,11 +3,10 @@
 //! A peer publishes its own when it starts, and again when its machine gets another address.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_messages::{Request, Response};
 use shoal_types::{Faces, PeerId};
 
@@ -35,16 +34,16 @@ impl Services {
         let live: BTreeMap<PeerId, u64> = self.members.look(|table| {
             table.live().filter_map(|(peer, entry)| Some((peer, entry.info.as_ref()?.incarnation))).collect()
         });
-        lock(&self.faces.others).retain(|(peer, incarnation), _| live.get(peer) == Some(incarnation));
+        self.faces.others.lock().retain(|(peer, incarnation), _| live.get(peer) == Some(incarnation));
         let answers = stream::iter(live).map(|member| self.learn_faces(member)).buffer_unordered(ASKED_AT_ONCE);
         answers.take_until(self.ports.clock.sleep(ASKED_FOR)).collect::<()>().await;
-        let own = lock(&self.faces.own).clone().map(|faces| (self.me, faces));
-        lock(&self.faces.others).iter().map(|((peer, _), (faces, _))| (*peer, faces.clone())).chain(own).collect()
+        let own = self.faces.own.lock().clone().map(|faces| (self.me, faces));
+        self.faces.others.lock().iter().map(|((peer, _), (faces, _))| (*peer, faces.clone())).chain(own).collect()
     }
 
     async fn learn_faces(&self, member: (PeerId, u64)) {
         let now = self.ports.clock.now();
-        if let Some((_, asked_at)) = lock(&self.faces.others).get_mut(&member) {
+        if let Some((_, asked_at)) = self.faces.others.lock().get_mut(&member) {
             if now < *asked_at + ASKED_EVERY {
                 return;
             }
@@ -55,6 +54,6 @@ impl Services {
             Ok(Response::Faces(Some(faces))) => faces,
             Ok(_) | Err(_) => return,
         };
-        lock(&self.faces.others).insert(member, (faces, now));
+        self.faces.others.lock().insert(member, (faces, now));
     }
 }

@@ -1,12 +1,12 @@
 //! Group commit: requests that wait for the same source become one append.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::channel::oneshot;
+use parking_lot::Mutex;
 use shoal_cluster::common::background;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_cluster::common::lock;
 use shoal_objects::metadata::streams::{LiveChangeOutcome, Occupant};
 use shoal_ports::{Intake, Rows};
 use shoal_stream::{Append, recent_request};
@@ -44,7 +44,7 @@ impl Streams {
     ) -> Result<AppendReceipt> {
         let (key, (answer, answered)) = ((name.clone(), source.id), oneshot::channel());
         let is_first = {
-            let mut queues = lock(&self.queues.0);
+            let mut queues = self.queues.0.lock();
             let is_first = !queues.contains_key(&key);
             queues.entry(key.clone()).or_default().push_back(QueuedAppend {
                 request,
@@ -173,7 +173,7 @@ fn ids_of(group: &[QueuedAppend]) -> Vec<RequestId> {
 impl AppendQueues {
     /// The next requests for a source, no two with the same id, all with the same columns. If there are none, its entry goes.
     fn next_group(&self, key: &(ObjectName, u64)) -> Option<Vec<QueuedAppend>> {
-        let mut queues = lock(&self.0);
+        let mut queues = self.0.lock();
         let Some(queue) = queues.get_mut(key).filter(|queue| !queue.is_empty()) else {
             queues.remove(key);
             return None;

@@ -11,7 +11,6 @@ use futures::channel::oneshot;
 use futures::future::select;
 use shoal_cluster::common::background;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_cluster::common::lock;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_stream::{Append, KeeperFailover, PATIENCE, is_quiet_since};
 use shoal_types::{Error, ErrorClass, Etag, Live, LiveKind, Mark, ObjectName, Result, ViewMode};
@@ -109,7 +108,7 @@ impl Keeper {
             let now = if is_unhinted { version } else { version.max(*known) };
             std::mem::replace(known, now) < now
         });
-        *lock(&self.kept.failing) = live.clone().filter(|live| shoal_stream::error_of(&name, live).is_some());
+        *self.kept.failing.lock() = live.clone().filter(|live| shoal_stream::error_of(&name, live).is_some());
         let Some(live) = live else {
             self.duties = None;
             return self.clear_marker().await;

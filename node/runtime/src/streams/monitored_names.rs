@@ -3,10 +3,10 @@
 //! A peer that creates or drops a name tells all others, which then list again. If that hint is lost, a new name is
 //! missing from a peer's metrics for a few minutes.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::{ObjectName, Result};
 
 use crate::streams::Streams;
@@ -27,7 +27,7 @@ struct Known {
 
 impl MonitoredNames {
     pub(super) fn invalidate(&self) {
-        let known = &mut *lock(&self.0);
+        let known = &mut *self.0.lock();
         (known.hints, known.listed) = (known.hints + 1, None);
     }
 }
@@ -36,7 +36,7 @@ impl Streams {
     /// Like [`Streams::marked`], from the last listing unless a name has come or gone since.
     pub(super) async fn recently_marked(&self) -> Result<Vec<ObjectName>> {
         let (hints, listed) = {
-            let known = lock(&self.monitored.0);
+            let known = self.monitored.0.lock();
             (known.hints, known.listed.clone())
         };
         let now = self.ports.clock.now();
@@ -44,7 +44,7 @@ impl Streams {
             return Ok(names.to_vec());
         }
         let names = self.marked().await?;
-        let known = &mut *lock(&self.monitored.0);
+        let known = &mut *self.monitored.0.lock();
         if known.hints == hints {
             known.listed = Some((now, names.as_slice().into()));
         }

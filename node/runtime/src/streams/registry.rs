@@ -6,14 +6,14 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::select;
 use futures::{FutureExt, StreamExt, stream};
+use parking_lot::Mutex;
 use shoal_cluster::common::background;
-use shoal_cluster::common::lock;
 use shoal_cluster::common::watch::Watch;
 use shoal_messages::Capability;
 use shoal_objects::metadata::conditional_write::PutCondition;
@@ -84,7 +84,7 @@ struct KeepersGuard<'a>(&'a KeeperRegistry);
 
 impl Drop for KeepersGuard<'_> {
     fn drop(&mut self) {
-        let entries = lock(&self.0.0).take();
+        let entries = self.0.0.lock().take();
         drop(entries);
     }
 }
@@ -95,7 +95,7 @@ impl Streams {
         if self.ports.files.is_some() || !self.jobs.capabilities.has_engine() {
             return;
         }
-        *lock(&self.registry.0) = Some(BTreeMap::new());
+        *self.registry.0.lock() = Some(BTreeMap::new());
         let _running = KeepersGuard(&self.registry);
         loop {
             let builds = &self.jobs.capabilities.builds;
@@ -116,7 +116,7 @@ impl Streams {
     /// Starts the keeper of a name unless it runs. `None` if this peer is not in rank for it.
     pub(super) fn keep(self: &Arc<Self>, name: &ObjectName) -> Option<Arc<KeeperHandle>> {
         self.rank(name)?;
-        let mut entries = lock(&self.registry.0);
+        let mut entries = self.registry.0.lock();
         let entry = entries.as_mut()?.entry(name.clone()).or_insert_with(|| {
             let kept = Arc::new(KeeperHandle { version: Watch::new(0), failing: Mutex::default() });
             let (streams, name, shared) = (self.clone(), name.clone(), kept.clone());
@@ -127,7 +127,7 @@ impl Streams {
                     async move { Keeper::new(streams, name, shared).run().await }.boxed()
                 };
                 streams.node.supervised("keeper", Box::new(start)).await;
-                let ended = lock(&streams.registry.0).as_mut().and_then(|entries| entries.remove(&name));
+                let ended = streams.registry.0.lock().as_mut().and_then(|entries| entries.remove(&name));
                 drop(ended);
             });
             Entry { kept, unrecorded: None, _task: TaskGuard(task) }
@@ -137,14 +137,14 @@ impl Streams {
 
     pub(super) fn keep_unrecorded(&self, name: &ObjectName, live: &Live, error: Option<String>) {
         let until = self.ports.clock.now() + UNRECORDED_SHOWN;
-        if let Some(entry) = lock(&self.registry.0).as_mut().and_then(|entries| entries.get_mut(name)) {
+        if let Some(entry) = self.registry.0.lock().as_mut().and_then(|entries| entries.get_mut(name)) {
             entry.unrecorded = error.map(|text| UnrecordedError { version: live.version, until, text });
         }
     }
 
     /// The error that this peer has failed to record in this value of a name.
     pub(super) fn unrecorded_error(&self, name: &ObjectName, live: &Live) -> Option<String> {
-        let entries = lock(&self.registry.0);
+        let entries = self.registry.0.lock();
         let error = entries.as_ref()?.get(name)?.unrecorded.as_ref()?;
         (error.version == live.version && self.ports.clock.now() < error.until).then(|| error.text.clone())
     }
@@ -152,11 +152,11 @@ impl Streams {
     /// The errors of the names that this peer keeps, in the caller's buckets.
     pub(crate) fn notices(&self, caller: &Caller) -> Vec<String> {
         let notice = |(name, entry): (&ObjectName, &Entry)| {
-            let live = lock(&entry.kept.failing).clone().filter(|_| caller.may_read(name.as_str()))?;
+            let live = entry.kept.failing.lock().clone().filter(|_| caller.may_read(name.as_str()))?;
             let error = shown_error(caller, &live, shoal_stream::error_of(name, &live)?);
             Some(format!("the {} '{name}': {error}", live.definition.kind))
         };
-        let entries = lock(&self.registry.0);
+        let entries = self.registry.0.lock();
         entries.iter().flatten().filter_map(notice).collect()
     }
 

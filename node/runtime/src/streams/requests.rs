@@ -1,12 +1,12 @@
 //! Finds the requests that a source has taken, and moves the older ones out of its register.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::try_join_all;
+use parking_lot::Mutex;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_cluster::common::lock;
 use shoal_stream::{MadeRequest, REMEMBERED_MS, RequestDigest};
 use shoal_types::{AppendReceipt, Block, Error, Format, Live, ObjectName, RequestId, Result};
 
@@ -53,7 +53,7 @@ struct LeastRecentlyUsed {
 
 impl RequestFilters {
     fn rules_out(&self, block: &Block, hashes: &[u32]) -> bool {
-        let LeastRecentlyUsed { filters, uses } = &mut *lock(&self.0);
+        let LeastRecentlyUsed { filters, uses } = &mut *self.0.lock();
         let Some((used, filter)) = filters.get_mut(&block.content.etag.0) else { return false };
         *uses += 1;
         *used = *uses;
@@ -61,12 +61,12 @@ impl RequestFilters {
     }
 
     fn insert(&self, block: &Block, bytes: &[u8]) {
-        if lock(&self.0).filters.contains_key(&block.content.etag.0) {
+        if self.0.lock().filters.contains_key(&block.content.etag.0) {
             return;
         }
         let mut filter: Vec<u32> = MadeRequest::decode(bytes).map(|it| short_hash(it.id.as_bytes())).collect();
         filter.sort_unstable();
-        let LeastRecentlyUsed { filters, uses } = &mut *lock(&self.0);
+        let LeastRecentlyUsed { filters, uses } = &mut *self.0.lock();
         if filters.len() >= FILTERS_MAX {
             let oldest = filters.values().map(|(used, _)| *used).min();
             filters.retain(|_, (used, _)| Some(*used) != oldest);

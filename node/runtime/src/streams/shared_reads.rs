@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::{Error, Live, ObjectName, Result};
 
 use crate::streams::Streams;
@@ -25,7 +25,7 @@ struct ReadQueue {
 
 impl SharedReads {
     fn queue_of(&self, name: &ObjectName) -> Arc<ReadQueue> {
-        let mut queues = lock(&self.0);
+        let mut queues = self.0.lock();
         queues.retain(|_, queue| queue.strong_count() > 0);
         let queue: Arc<ReadQueue> = queues.get(name).and_then(Weak::upgrade).unwrap_or_default();
         queues.insert(name.clone(), Arc::downgrade(&queue));

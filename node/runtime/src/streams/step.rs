@@ -1,11 +1,11 @@
 //! One step of a view: the engine computes, and one compare-and-set commits.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::future::try_join_all;
+use parking_lot::Mutex;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_cluster::common::lock;
 use shoal_objects::gc::holds::Hold;
 use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{BoxFuture, FrameStream, Planning, Rows, Step, StepInput, StepIo, StepOutput};
@@ -120,7 +120,7 @@ impl StepContext {
 
     /// All that the engine has stored.
     pub(super) fn take_stored(&self) -> Vec<UnlistedBlock> {
-        std::mem::take(&mut lock(&self.stored))
+        std::mem::take(&mut self.stored.lock())
     }
 }
 
@@ -137,7 +137,7 @@ impl StepIo for StepContext {
         let (streams, name, stored) = (self.streams.clone(), self.name.clone(), self.stored.clone());
         async move {
             let (block, unlisted) = streams.store_rows(&name, rows).await?;
-            lock(&stored).push(unlisted);
+            stored.lock().push(unlisted);
             Ok(block)
         }
         .boxed()

@@ -1,10 +1,10 @@
 //! Live names as one statement sees them, within the rights of its caller.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, Intake, LiveStore};
 use shoal_types::{Error, Live, LiveDefinition, LiveKind, ObjectName, RequestId, Result};
@@ -61,7 +61,7 @@ impl LiveStore for StatementStore {
             if !sees_definition(caller, &live) {
                 Arc::make_mut(&mut live).definition.statement = HIDDEN_STATEMENT.into();
             }
-            lock(&this.holds).push(this.streams.gc.holds.hold(live.chunks().map(|chunk| chunk.id).collect()));
+            this.holds.lock().push(this.streams.gc.holds.hold(live.chunks().map(|chunk| chunk.id).collect()));
             Ok(Some(live))
         }
         .boxed()

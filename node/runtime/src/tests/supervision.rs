@@ -1,12 +1,12 @@
 //! A peer whose ports panic.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_messages::{Capabilities, FlowHeader, OrdersHeader};
 use shoal_mocks::{Compute, Frames, Network, PANIC, Tasks, WAIT, ports};
 use shoal_ports::{Clock, Inbound, Ports, Spawner, TaskHandle};
@@ -57,7 +57,7 @@ impl Clock for PanickingClock {
         if !TASK.try_with(|name| *name == self.victim).unwrap_or(false) {
             return self.real.sleep(delay);
         }
-        let mut sleeps = lock(&self.sleeps);
+        let mut sleeps = self.sleeps.lock();
         sleeps.push(delay);
         assert!(sleeps.len() > 2 * PANICS || sleeps.len().is_multiple_of(2), "{PANIC}");
         self.real.sleep(Duration::from_millis(5))
@@ -87,7 +87,7 @@ async fn a_loop_that_panics_restarts_with_backoff_and_shows_its_last_error_and_s
         let status = || peer.background_loops().into_iter().find(|status| status.name == victim).unwrap();
         until(victim, || status().panics == PANICS as u64 && status().failures_in_a_row == 0).await;
         assert!(status().last_success_ms.is_some() && status().last_error.is_some(), "{:?}", status());
-        let pauses: Vec<u64> = lock(&clock.sleeps).iter().skip(1).step_by(2).map(Duration::as_secs).collect();
+        let pauses: Vec<u64> = clock.sleeps.lock().iter().skip(1).step_by(2).map(Duration::as_secs).collect();
         assert_eq!(pauses[..PANICS], [1, 2, 4, 8, 16, 32, 60, 60], "{victim}");
         peer.stop().await;
         assert_eq!(peer.stopped().await, StopReason::Asked);

@@ -1,10 +1,9 @@
 //! Chooses the peer for each transfer.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::Duration;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_cluster::common::node::Node;
 use shoal_types::{PeerId, PeerInfo};
 
@@ -38,7 +37,7 @@ impl Assignments {
             table.live().filter(|(_, entry)| entry.info.as_deref().is_some_and(is_fit)).map(|(peer, _)| peer).collect()
         });
         peers.insert(node.me);
-        let mut loads = lock(&self.0);
+        let mut loads = self.0.lock();
         loads.retain(|peer, load| load.running > 0 || peers.contains(peer));
         let rank = |peer: &PeerId| {
             let load = loads.get(peer).copied().unwrap_or_default();
@@ -53,12 +52,12 @@ impl Assignments {
 
 impl Assignment<'_> {
     pub(super) fn avoid_peer(self, now: Duration) {
-        lock(&self.of.0).entry(self.peer).and_modify(|load| load.avoided_until = now + AVOIDED_FOR);
+        self.of.0.lock().entry(self.peer).and_modify(|load| load.avoided_until = now + AVOIDED_FOR);
     }
 }
 
 impl Drop for Assignment<'_> {
     fn drop(&mut self) {
-        lock(&self.of.0).entry(self.peer).and_modify(|load| load.running = load.running.saturating_sub(1));
+        self.of.0.lock().entry(self.peer).and_modify(|load| load.running = load.running.saturating_sub(1));
     }
 }

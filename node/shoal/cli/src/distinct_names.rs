@@ -7,8 +7,8 @@ use std::collections::HashMap;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use unicode_normalization::UnicodeNormalization;
 
 use crate::failure::Failure;
@@ -36,7 +36,7 @@ impl DistinctNames {
     /// # Errors
     /// If the file system confuses one of its components with another name that was recorded.
     pub(crate) fn claim(&self, root: &Path, relative: &str) -> Result<(), Failure> {
-        let mut spellings = self.spellings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut spellings = self.spellings.lock();
         let mut dir = root.to_owned();
         for name in relative.split('/').filter(|name| !matches!(*name, "" | ".")) {
             let similar = spellings.entry(dir.join(fold(name))).or_default();

@@ -1,8 +1,9 @@
 //! The peer that a client asks, and the other peers that can take its place.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_gateway::view::JobStateView;
 use shoal_gateway::{Client, ClientError};
 use shoal_types::RequestId;
@@ -58,7 +59,7 @@ impl Failover {
 
     /// The peer to ask now.
     pub fn client(&self) -> Client {
-        lock(&self.0.client).clone()
+        self.0.client.lock().clone()
     }
 
     /// Sends a request that may be repeated, at other peers if need be.
@@ -82,7 +83,7 @@ impl Failover {
 
     /// Cancels the attached job, if there is one. Tells the user if a write was made all the same, or may be.
     pub async fn cancel_job(&self) {
-        let (job, write) = (lock(&self.0.job).take(), lock(&self.0.write).take());
+        let (job, write) = (self.0.job.lock().take(), self.0.write.lock().take());
         let cancel = async {
             let (job, client) = (job?, self.client());
             // Ignore errors: the answer's connection is already closed, which cancels the job too.
@@ -102,11 +103,11 @@ impl Failover {
     }
 
     pub(crate) fn set_write(&self, request: Option<RequestId>) {
-        *lock(&self.0.write) = request;
+        *self.0.write.lock() = request;
     }
 
     pub(crate) fn set_job(&self, job: Option<&str>) {
-        *lock(&self.0.job) = job.map(str::to_owned);
+        *self.0.job.lock() = job.map(str::to_owned);
     }
 
     /// Turns to another peer of the same mesh that answers, and returns whether there is one.
@@ -114,7 +115,7 @@ impl Failover {
         let mut first = self.0.has_asked.subscribe();
         let _ = timeout(STATUS_TIME_MAX, async { first.wait_for(|has_asked| *has_asked).await.is_ok() }).await;
         let Some(other) = self.client().pinned_to_another().await else { return false };
-        *lock(&self.0.client) = other;
+        *self.0.client.lock() = other;
         true
     }
 
@@ -126,15 +127,11 @@ impl Failover {
 
 async fn refresh(shared: Weak<FailoverState>) {
     while let Some(shared) = shared.upgrade() {
-        let client = lock(&shared.client).clone();
+        let client = shared.client.lock().clone();
         // This call updates the client's list of members. Its error is ignored: the job's request reports it.
         let _ = timeout(PROBE_TIME_MAX, client.status()).await;
         shared.has_asked.send_replace(true);
         drop(shared);
         sleep(REFRESH_EVERY).await;
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

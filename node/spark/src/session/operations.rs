@@ -1,10 +1,10 @@
 //! The operations of a session: those that run, and the latest that have ended.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_types::{Error, Result};
 
-use crate::lock;
 use crate::operation::Operation;
 
 /// Operations at once in a session.
@@ -24,7 +24,7 @@ pub(crate) struct Operations {
 impl Operations {
     /// Returns the operation of this id, and starts it unless the request has come before.
     pub(crate) fn find_or_start(&self, id: &str, start: impl FnOnce() -> Arc<Operation>) -> Result<Arc<Operation>> {
-        let mut all = lock(&self.all);
+        let mut all = self.all.lock();
         all.retain(|operation| !operation.is_forgotten());
         if let Some(earlier) = all.iter().find(|operation| operation.id == id) {
             return Ok(earlier.clone());
@@ -42,16 +42,16 @@ impl Operations {
     }
 
     pub(crate) fn find(&self, id: &str) -> Option<Arc<Operation>> {
-        lock(&self.all).iter().find(|operation| operation.id == id && !operation.is_forgotten()).cloned()
+        self.all.lock().iter().find(|operation| operation.id == id && !operation.is_forgotten()).cloned()
     }
 
     /// Interrupts the chosen operations, and returns the ids of those that were under way.
     pub(crate) fn interrupt(&self, is_chosen: impl Fn(&Operation) -> bool) -> Vec<String> {
-        let all = lock(&self.all);
+        let all = self.all.lock();
         all.iter().filter(|it| is_chosen(it) && it.interrupt()).map(|operation| operation.id.clone()).collect()
     }
 
     pub(super) fn is_busy(&self) -> bool {
-        lock(&self.all).iter().any(|operation| operation.is_under_way())
+        self.all.lock().iter().any(|operation| operation.is_under_way())
     }
 }

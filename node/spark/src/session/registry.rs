@@ -1,10 +1,11 @@
 //! The sessions of a peer. Each belongs to a key, a user and an id; an idle one ends.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use shoal_budget::Purpose;
 use shoal_runtime::Peer;
 use shoal_spark_plan::{Settings, spark_error};
@@ -13,7 +14,6 @@ use tokio::time::Instant;
 
 use super::store::{SessionStore, moved};
 use super::{Session, SessionMemory, TemporaryViews};
-use crate::lock;
 
 const SESSIONS_MAX: usize = 1_000;
 
@@ -82,7 +82,7 @@ impl SessionRegistry {
         if let Some(session) = self.held(&key).await? {
             return Ok(session);
         }
-        make_room(&mut lock(&self.all), key.0)?;
+        make_room(&mut self.all.lock(), key.0)?;
         let user = peer.caller().key().map(|key| key.name.to_string());
         let user =
             user.or(Some(address.user.clone()).filter(|user| !user.is_empty())).unwrap_or(Settings::default().user);
@@ -95,13 +95,13 @@ impl SessionRegistry {
         let record = peer.session_record(&["spark", &address.user, &address.id])?;
         session.store = record.map(|record| SessionStore::new(peer.clone(), record));
         let session = Box::pin(session.take_over(observed_id, may_begin)).await?;
-        lock(&self.all).insert(key, session.clone());
+        self.all.lock().insert(key, session.clone());
         Ok(session)
     }
 
     /// Returns a session that this peer still holds. It drops one that has moved or expired.
     async fn held(&self, key: &SessionKey) -> Result<Option<Arc<Session>>> {
-        let Some(session) = lock(&self.all).get(key).cloned() else { return Ok(None) };
+        let Some(session) = self.all.lock().get(key).cloned() else { return Ok(None) };
         let asked = Instant::now();
         session.check_holder().await?;
         match session.moved_at() {
@@ -109,7 +109,7 @@ impl SessionRegistry {
                 tokio::time::sleep_until(at + QUARANTINE).await;
                 return Err(moved());
             }
-            Some(_) => lock(&session.global_views).retain(|_, view| !session.memory.holds(view)),
+            Some(_) => session.global_views.lock().retain(|_, view| !session.memory.holds(view)),
             None if session.has_expired() => session.clone().end().await,
             None => return Ok(Some(session)),
         }
@@ -118,12 +118,12 @@ impl SessionRegistry {
     }
 
     fn forget(&self, session: &Arc<Session>) {
-        lock(&self.all).retain(|_, other| !Arc::ptr_eq(other, session));
+        self.all.lock().retain(|_, other| !Arc::ptr_eq(other, session));
     }
 
     /// Returns a session if there is one.
     pub(crate) fn find(&self, caller: &Caller, address: &SessionAddress) -> Option<Arc<Session>> {
-        let session = lock(&self.all).get(&session_key(caller, address))?.clone();
+        let session = self.all.lock().get(&session_key(caller, address))?.clone();
         session.state().last_used = Instant::now();
         Some(session)
     }
@@ -144,7 +144,7 @@ impl SessionRegistry {
 
     /// Ends the sessions that have expired, stops the streams of those that have moved, and renews the others.
     pub(crate) async fn sweep(&self) {
-        let all = lock(&self.all).clone();
+        let all = self.all.lock().clone();
         let look_after = |(key, session): (SessionKey, Arc<Session>)| async move {
             // What fails is tried again by the next sweep.
             if session.has_expired() || session.moved_at().is_some() || session.operations.streams.is_busy() {
@@ -153,11 +153,11 @@ impl SessionRegistry {
             let _ = session.save().await;
         };
         stream::iter(all).for_each_concurrent(AT_ONCE, look_after).await;
-        lock(&self.global_views).retain(|_, views| views.strong_count() > 0);
+        self.global_views.lock().retain(|_, views| views.strong_count() > 0);
     }
 
     fn views_of(&self, key: Option<KeyId>) -> Arc<Mutex<TemporaryViews>> {
-        let mut all = lock(&self.global_views);
+        let mut all = self.global_views.lock();
         let views = all.get(&key).and_then(Weak::upgrade).unwrap_or_default();
         all.insert(key, Arc::downgrade(&views));
         views

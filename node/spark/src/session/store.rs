@@ -12,9 +12,10 @@ mod sealing;
 mod takeover;
 mod writer;
 
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_runtime::{Peer, SessionRecord};
 use shoal_types::{Error, ErrorClass, Etag, Result};
 use tokio::time::Instant;
@@ -24,7 +25,6 @@ pub(crate) use self::entries::{Entry, EntryKey, EntryKind, Snapshot};
 pub(crate) use self::plans::StoredRows;
 use self::writer::Written;
 use super::Session;
-use crate::lock;
 
 /// How long a request waits for a mesh that has just lost a member, or has just started.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -66,7 +66,7 @@ impl DeletionFence {
         {
             return true;
         }
-        *lock(&standing) == Standing::Ended
+        *standing.lock() == Standing::Ended
     }
 }
 
@@ -113,7 +113,7 @@ impl Session {
     }
 
     pub(super) fn moved_at(&self) -> Option<Instant> {
-        if let Standing::Moved(at) = *lock(&self.store.as_ref()?.standing) { Some(at) } else { None }
+        if let Standing::Moved(at) = *self.store.as_ref()?.standing.lock() { Some(at) } else { None }
     }
 
     /// Ends the session everywhere, and cancels its jobs. One that has moved is left alone.
@@ -130,7 +130,7 @@ impl Session {
     /// Its writes are not cancelled: the successor may be following them.
     fn stand_down(&self, store: &SessionStore) {
         self.operations.streams.stop_all();
-        let mut standing = lock(&store.standing);
+        let mut standing = store.standing.lock();
         if *standing == Standing::Held {
             *standing = Standing::Moved(Instant::now());
         }

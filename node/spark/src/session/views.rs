@@ -8,7 +8,6 @@ use shoal_spark_resolver::with_view_settings;
 use shoal_types::{Error, Result};
 
 use super::{ChargedValue, Session};
-use crate::lock;
 
 pub(crate) const GLOBAL_DATABASE: &str = "global_temp";
 
@@ -130,7 +129,7 @@ impl Session {
     }
 
     fn with_views<T>(&self, is_global: bool, use_them: impl FnOnce(&mut TemporaryViews) -> T) -> T {
-        if is_global { use_them(&mut lock(&self.global_views)) } else { use_them(&mut self.state().views) }
+        if is_global { use_them(&mut self.global_views.lock()) } else { use_them(&mut self.state().views) }
     }
 }
 

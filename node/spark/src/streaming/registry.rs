@@ -1,7 +1,8 @@
 //! The streaming queries of a session, and the events that its listeners get.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 use shoal_types::{Error, Result};
 use tokio::sync::{mpsc, watch};
@@ -9,7 +10,6 @@ use tokio::sync::{mpsc, watch};
 use super::batch_views::BatchViews;
 use super::handle::QueryHandle;
 use super::options::illegal_argument;
-use crate::lock;
 use crate::messages::streaming::ListenerEvent;
 
 /// The queries of a session that run, and those that have ended and can still be asked about.
@@ -42,15 +42,15 @@ impl StreamRegistry {
     }
 
     pub(crate) fn stop_all(&self) {
-        lock(&self.queries).iter().for_each(|query| query.stopping.cancel());
+        self.queries.lock().iter().for_each(|query| query.stopping.cancel());
     }
 
     pub(super) fn active(&self) -> Vec<Arc<QueryHandle>> {
-        lock(&self.queries).iter().filter(|query| query.is_active()).cloned().collect()
+        self.queries.lock().iter().filter(|query| query.is_active()).cloned().collect()
     }
 
     pub(super) fn find(&self, run_id: &str) -> Result<Arc<QueryHandle>> {
-        let found = lock(&self.queries).iter().find(|query| query.id.run_id == run_id).cloned();
+        let found = self.queries.lock().iter().find(|query| query.id.run_id == run_id).cloned();
         found.ok_or_else(|| {
             illegal_argument("This session has no such streaming query. Start it again from its checkpoint.")
         })
@@ -70,7 +70,7 @@ impl StreamRegistry {
     }
 
     pub(super) fn add(&self, query: Arc<QueryHandle>) {
-        let mut queries = lock(&self.queries);
+        let mut queries = self.queries.lock();
         if let Some(oldest) = queries.iter().position(|it| !it.is_active()).filter(|_| queries.len() >= ENDED_MAX) {
             queries.remove(oldest);
         }
@@ -97,7 +97,7 @@ impl StreamRegistry {
     }
 
     pub(super) fn post(&self, kind: EventKind, event: &Json) {
-        if let Some(listener) = &*lock(&self.listener) {
+        if let Some(listener) = &*self.listener.lock() {
             let _ = listener.try_send(ListenerEvent { json: event.to_string(), kind: kind as i32 });
         }
     }
@@ -105,7 +105,7 @@ impl StreamRegistry {
     /// Returns the events from now on. Those of an earlier call end.
     pub(super) fn listen(&self) -> mpsc::Receiver<ListenerEvent> {
         let (sender, events) = mpsc::channel(EVENTS_MAX);
-        *lock(&self.listener) = Some(sender);
+        *self.listener.lock() = Some(sender);
         events
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::StreamExt;
+use parking_lot::Mutex;
 use shoal_ports::{Clock, Compute, FrameStream, Planning, TableFile, TableSource, TaskIo};
 use shoal_types::{
     ChunkId, ChunkRef, Error, Etag, Format, FragmentId, InputPin, JobId, JobPlan, Manifest, ObjectName, OutputId,
@@ -33,7 +34,7 @@ type Sleeper = (Duration, oneshot::Sender<()>);
 impl ManualClock {
     /// Goes on to when the next sleeper wakes; false when nobody sleeps.
     pub(super) fn step(&self) -> bool {
-        let (now, sleepers) = &mut *self.0.lock().unwrap();
+        let (now, sleepers) = &mut *self.0.lock();
         sleepers.retain(|(_, sleeper)| !sleeper.is_canceled());
         let next = sleepers.iter().map(|(at, _)| *at).min();
         let Some(next) = next else { return false };
@@ -58,7 +59,7 @@ impl ManualClock {
 
 impl Clock for ManualClock {
     fn now(&self) -> Duration {
-        self.0.lock().unwrap().0
+        self.0.lock().0
     }
 
     fn wall_ms(&self) -> u64 {
@@ -67,7 +68,7 @@ impl Clock for ManualClock {
 
     fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
         let (sleeper, woken) = oneshot::channel();
-        let (now, sleepers) = &mut *self.0.lock().unwrap();
+        let (now, sleepers) = &mut *self.0.lock();
         sleepers.push((*now + delay, sleeper));
         woken.map(|_| ()).boxed()
     }

@@ -1,8 +1,9 @@
 //! What a store shows that does not keep its word.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use shoal_ports::{RegisterPut, Store, StoreUsage};
 use shoal_types::{
     Ballot, ChunkId, DiskState, HashedChunk, Layout, Member, MeshId, PeerId, RegisterEntry, RegisterKey, RegisterPlace,
@@ -41,7 +42,7 @@ impl Store for Liar {
         Ok(None)
     }
     fn chunk_get(&self, _: ChunkId, _: Option<(u32, u32)>) -> Result<Option<Bytes>> {
-        Ok(self.chunk.lock().unwrap().clone())
+        Ok(self.chunk.lock().clone())
     }
     fn chunk_delete(&self, _: ChunkId) -> Result<()> {
         Ok(())
@@ -50,7 +51,7 @@ impl Store for Liar {
         Ok(Vec::new())
     }
     fn register_get(&self, _: &RegisterKey) -> Result<Option<RegisterEntry>> {
-        Ok(self.register.lock().unwrap().clone())
+        Ok(self.register.lock().clone())
     }
     fn register_put(&self, _: &[RegisterPut]) -> Result<()> {
         Ok(())
@@ -59,7 +60,7 @@ impl Store for Liar {
         Ok(())
     }
     fn register_horizon(&self) -> Result<Ballot> {
-        Ok(*self.horizon.lock().unwrap())
+        Ok(*self.horizon.lock())
     }
     fn register_clear(&self) -> Result<()> {
         Ok(())
@@ -100,10 +101,10 @@ fn rot_that_is_handed_out_is_found() {
     let world = world(3);
     let (liar, store) = witnessed(&world);
     let chunk = ChunkId::of(b"right");
-    *liar.chunk.lock().unwrap() = Some(Bytes::from_static(b"right"));
+    *liar.chunk.lock() = Some(Bytes::from_static(b"right"));
     store.chunk_get(chunk, None).unwrap();
     assert_eq!(broken(&world), []);
-    *liar.chunk.lock().unwrap() = Some(Bytes::from_static(b"wrong"));
+    *liar.chunk.lock() = Some(Bytes::from_static(b"wrong"));
     store.chunk_get(chunk, None).unwrap();
     found(&world, "reads-are-whole", "the store handed out 5 bytes");
 }
@@ -139,10 +140,10 @@ fn a_promise_that_is_forgotten_is_found() {
         value: None,
     };
     store.register_put(&[entry(2).into()]).unwrap();
-    *liar.register.lock().unwrap() = Some(entry(2));
+    *liar.register.lock() = Some(entry(2));
     store.register_get(&entry(2).key).unwrap();
     assert_eq!(broken(&world), []);
-    *liar.register.lock().unwrap() = Some(entry(1));
+    *liar.register.lock() = Some(entry(1));
     store.register_get(&entry(1).key).unwrap();
     found(&world, "synced-stays", "had promised ballot 2");
     // Another disk owes nothing.

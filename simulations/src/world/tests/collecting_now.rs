@@ -1,10 +1,11 @@
 //! A collection on demand frees all that is removed, and nothing that anybody writes or reads.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use shoal_runtime::{ContentMd5, CopyVersion, Peer, PutCondition};
 use shoal_types::{Attributes, BucketChange, Error, Format, RequestId, Result, RoleChange};
 
@@ -153,7 +154,7 @@ fn collections_lose_nothing_with_many_seeds() {
 fn race(seed: u64) {
     mesh(seed, |mesh| async move {
         let (is_over, peers) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(Vec::<Peer>::new())));
-        let look = || *peers.lock().unwrap() = (0..PEERS).filter_map(|host| mesh.running(host)).collect();
+        let look = || *peers.lock() = (0..PEERS).filter_map(|host| mesh.running(host)).collect();
         look();
         let clients = Vec::from_iter((0..5).map(|client| {
             let (world, peers, is_over) = (mesh.world.clone(), peers.clone(), is_over.clone());
@@ -162,7 +163,7 @@ fn race(seed: u64) {
                 let mut freed = 0;
                 while !is_over.load(Ordering::Relaxed) {
                     world.sleep(random.time_below(3 * SECOND)).await;
-                    let all = peers.lock().unwrap().clone();
+                    let all = peers.lock().clone();
                     let peer = &all[random.below(all.len() as u64) as usize];
                     let work = async {
                         match client {

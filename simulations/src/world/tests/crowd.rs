@@ -1,10 +1,11 @@
 //! Peers that change one name at the same time.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use shoal_register::linearizability::{Kind, Op, is_linearizable};
 use shoal_runtime::PutCondition;
 use shoal_types::{BucketChange, Error, Etag, Manifest, RequestId, Result};
@@ -62,7 +63,7 @@ impl Mesh {
                         peer.put(name, None, condition, body).await.map(drop)
                     }
                 };
-                let mut busy = busy.lock().unwrap();
+                let mut busy = busy.lock();
                 match made {
                     Ok(()) => {
                         busy.made += 1;
@@ -104,7 +105,7 @@ fn peers_that_change_one_name_take_turns() {
             mesh.ask(async move { peer.change_bucket(bucket, history).await }).await.unwrap();
             let busy: Vec<_> = (0..peers as u32).map(|host| mesh.keep_busy(host, name, change)).collect();
             mesh.pass(BUSY + 10 * SECOND).await;
-            let busy: Vec<_> = busy.into_iter().map(|busy| busy.lock().unwrap().clone()).collect();
+            let busy: Vec<_> = busy.into_iter().map(|busy| busy.lock().clone()).collect();
             let (least, most) = (busy.iter().map(|busy| busy.made).min(), busy.iter().map(|busy| busy.made).max());
             let (least, most, told) = (least.unwrap(), most.unwrap(), format!("{peers}, {name}: {busy:?}"));
             if let Change::Swap = change {
@@ -124,7 +125,7 @@ fn peers_that_change_one_name_take_turns() {
 fn contending_writers_take_turns_and_go_on_when_one_dies() {
     mesh(31, |mesh| async move {
         let busy = [0, 1, 2, 3].map(|host| mesh.keep_busy_for(3 * SECOND, host, "b/put", Change::Put));
-        let counts = || busy.each_ref().map(|busy| busy.lock().unwrap().made);
+        let counts = || busy.each_ref().map(|busy| busy.lock().made);
         mesh.pass(SECOND).await;
         let before = counts();
         let least = before.into_iter().min().unwrap();
@@ -148,7 +149,7 @@ fn whoever_changes_what_it_has_read_is_told_whether_it_did() {
             |mesh| async move {
                 let busy: Vec<_> = (0..peers as u32).map(|host| mesh.keep_busy(host, "b/swap", Change::Swap)).collect();
                 mesh.pass(BUSY + 10 * SECOND).await;
-                let busy: Vec<_> = busy.into_iter().map(|busy| busy.lock().unwrap().clone()).collect();
+                let busy: Vec<_> = busy.into_iter().map(|busy| busy.lock().clone()).collect();
                 let made: u32 = busy.iter().map(|busy| busy.made).sum();
                 assert!(made > 400 && busy.iter().all(|busy| busy.failed.is_empty()), "{made}: {busy:?}");
             },
@@ -161,7 +162,7 @@ type History = Arc<Mutex<BTreeMap<usize, Op>>>;
 
 /// What an object holds, if it is there. By its ETag, which is what it hashes to.
 fn held(there: &Result<Manifest>, put: &Mutex<BTreeMap<Etag, u64>>) -> Option<u64> {
-    there.as_ref().ok().map(|there| put.lock().unwrap()[&there.etag])
+    there.as_ref().ok().map(|there| put.lock()[&there.etag])
 }
 
 impl Mesh {
@@ -178,17 +179,17 @@ impl Mesh {
                     continue;
                 }
                 let expected = held(&there, &put);
-                let at = history.lock().unwrap().last_key_value().map_or(0, |(last, _)| last / 2 + 1);
+                let at = history.lock().last_key_value().map_or(0, |(last, _)| last / 2 + 1);
                 let read = Op { invoked, returned: Some(now()), kind: Kind::Read { saw: expected } };
-                history.lock().unwrap().insert(2 * at, read);
+                history.lock().insert(2 * at, read);
                 let (bytes, invoked) = (Bytes::copy_from_slice(&new.to_le_bytes()), now());
-                put.lock().unwrap().insert(Etag(blake3::hash(&bytes).to_hex().to_string()), new);
+                put.lock().insert(Etag(blake3::hash(&bytes).to_hex().to_string()), new);
                 let condition = there.map_or(PutCondition::IfAbsent, |there| PutCondition::IfMatch(there.etag));
                 // It may be made for as long as nobody says anything.
                 let swap = Op { invoked, returned: None, kind: Kind::Swap { expected, new } };
-                history.lock().unwrap().insert(2 * at + 1, swap);
+                history.lock().insert(2 * at + 1, swap);
                 let made = peer.put(name("b/swap"), None, condition, stream::iter([Ok(bytes)]).boxed()).await;
-                let mut history = history.lock().unwrap();
+                let mut history = history.lock();
                 match made {
                     Ok(_) => drop(history.insert(2 * at + 1, Op { returned: Some(now()), ..swap })),
                     Err(error) if error.is_in_doubt() => {}
@@ -227,7 +228,7 @@ fn what_is_said_of_a_change_is_true_whoever_stands_still_or_dies() {
                 mesh.pass(12 * SECOND).await;
                 mesh.note_swaps(3, SECOND / 10, &history, &put);
                 mesh.pass(2 * SECOND).await;
-                let history: Vec<Op> = history.lock().unwrap().values().copied().collect();
+                let history: Vec<Op> = history.lock().values().copied().collect();
                 let made = history.iter().filter(|op| matches!((op.returned, op.kind), (Some(_), Kind::Swap { .. })));
                 let (made, doubts) = (made.count(), history.iter().filter(|op| op.returned.is_none()).count());
                 assert!(made > 100 && doubts < 10, "{made} made, {doubts} in doubt");
@@ -245,7 +246,7 @@ fn a_single_writer_requests_no_slot() {
         let busy = mesh.keep_busy(0, "b/alone", Change::Put);
         mesh.pass(BUSY + 10 * SECOND).await;
         let slots = mesh.world.state().network.calls.asked.take().unwrap().slots;
-        assert!(slots == 0 && busy.lock().unwrap().made > 100, "{slots} slots, {busy:?}");
+        assert!(slots == 0 && busy.lock().made > 100, "{slots} slots, {busy:?}");
     });
 }
 
@@ -261,10 +262,10 @@ fn a_peer_that_stands_still_or_dies_keeps_the_others_from_their_turns_for_a_mome
                 true => mesh.world.crash(HostId(stops), Death::Power),
                 false => mesh.world.pause(HostId(stops), 8 * SECOND),
             }
-            let before = busy.clone().map(|busy| busy.lock().unwrap().made);
+            let before = busy.clone().map(|busy| busy.lock().made);
             mesh.pass(BUSY + 10 * SECOND).await;
             for (host, busy) in busy.iter().enumerate().filter(|(host, _)| *host != stops as usize) {
-                let busy = busy.lock().unwrap();
+                let busy = busy.lock();
                 let told = format!("{stops}, dies: {dies}; {host}: {} before, then {busy:?}", before[host]);
                 assert!(busy.made > before[host] + 50, "{told}");
                 busy.check(2 * SECOND, &told);

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use tokio::sync::{self, Semaphore};
 
 use super::feed::FeedHandle;
@@ -44,13 +45,13 @@ impl StoredPositions {
     /// Gives a new reader the entry of its source.
     pub(super) fn enter(&self, source: &str, lsn: u64) -> Arc<AtomicU64> {
         let entry = Arc::new(AtomicU64::new(lsn));
-        lock(&self.0).insert(source.to_owned(), Arc::clone(&entry));
+        self.0.lock().insert(source.to_owned(), Arc::clone(&entry));
         entry
     }
 
     /// Replaces the entries of all sources that have no open reader.
     pub(super) fn tell(&self, stored: impl Iterator<Item = (String, u64)>) {
-        let mut entries = lock(&self.0);
+        let mut entries = self.0.lock();
         entries.retain(|_, entry| Arc::strong_count(entry) > 1);
         for (source, lsn) in stored {
             entries.entry(source).or_insert_with(|| Arc::new(AtomicU64::new(lsn)));
@@ -60,10 +61,6 @@ impl StoredPositions {
     /// The LSN before which no source needs the log. One that rests before `confirmed_lsn` must start anew anyway.
     pub(super) fn least(&self, confirmed_lsn: u64) -> u64 {
         let needs_log = |entry: &&Arc<AtomicU64>| Arc::strong_count(entry) > 1 || entry.load(Relaxed) >= confirmed_lsn;
-        lock(&self.0).values().filter(needs_log).map(|entry| entry.load(Relaxed)).min().unwrap_or(0)
+        self.0.lock().values().filter(needs_log).map(|entry| entry.load(Relaxed)).min().unwrap_or(0)
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

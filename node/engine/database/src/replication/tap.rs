@@ -1,13 +1,12 @@
 //! What one source reads of the stream of its slot.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use shoal_types::{Error, Result};
 use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc};
-
-use super::shared_slot::lock;
 
 pub(super) struct Tap {
     queue: Arc<TapQueue>,
@@ -75,7 +74,7 @@ impl Tap {
     }
 
     fn take(&self, lsn: u64) -> Option<Result<StreamEvent>> {
-        let mut state = lock(&self.queue.state);
+        let mut state = self.queue.state.lock();
         if !std::mem::replace(&mut state.has_joined, true)
             && self.joins.send(Subscriber { queue: Arc::downgrade(&self.queue), lsn }).is_err()
         {
@@ -108,7 +107,7 @@ impl Subscriber {
     }
 
     pub(super) fn has_unread(&self) -> bool {
-        self.queue.upgrade().is_some_and(|queue| !lock(&queue.state).items.is_empty())
+        self.queue.upgrade().is_some_and(|queue| !queue.state.lock().items.is_empty())
     }
 
     pub(super) fn push(&self, item: QueueItem) {
@@ -122,7 +121,7 @@ impl Subscriber {
 
     fn change(&self, change: impl FnOnce(&mut QueueState)) {
         if let Some(queue) = self.queue.upgrade() {
-            change(&mut lock(&queue.state));
+            change(&mut queue.state.lock());
             queue.changed.notify_one();
         }
     }

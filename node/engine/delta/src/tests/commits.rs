@@ -113,18 +113,18 @@ async fn a_drop_that_fails_at_any_call_is_finished_later_and_spares_other_files(
 async fn slow_writers_and_droppers_leave_a_recreated_table_alone() {
     let recreated = Table::absent();
     recreated.commit(&creation("again"), &["new"]).await.unwrap();
-    let files = recreated.store.files.lock().unwrap().clone();
+    let files = recreated.store.files.lock().clone();
     for drops in [false, true] {
         let table = Table::with_files(&["old"]).await;
         let (snapshot, slow) = (table.latest().await, table.begin("slow", BlindAppend, &[]).await);
-        *table.store.before_create.lock().unwrap() = Some(files.clone());
+        *table.store.before_create.lock() = Some(files.clone());
         // The first time, the table is replaced between the check and the put.
         for _ in 0..2 {
             match drops {
                 true => table.log.drop_table(&snapshot, "drop").await.unwrap(),
                 false => assert!(is_conflict(table.commit(&slow, &[]).await)),
             }
-            assert_eq!(*table.store.files.lock().unwrap(), files);
+            assert_eq!(*table.store.files.lock(), files);
         }
         assert_eq!(table.paths().await, ["new"]);
     }

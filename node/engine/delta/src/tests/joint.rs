@@ -76,7 +76,7 @@ async fn a_conflict_in_one_table_leaves_the_other_as_it_was_and_a_repeat_adds_no
 async fn an_intent_keeps_out_writers_that_do_not_know_it() {
     let tables = two_tables().await;
     commit_jointly(("joint", "first"), emptying(&tables).await, Vec::new(), None).await.unwrap();
-    let intent = tables[1].store.content(&tables[1].store.files.lock().unwrap()[&tables[1].log.entry_name(1)]);
+    let intent = tables[1].store.content(&tables[1].store.files.lock()[&tables[1].log.entry_name(1)]);
     let fence: serde_json::Value =
         serde_json::from_str(str::from_utf8(&intent).unwrap().lines().nth(1).unwrap()).unwrap();
     assert_eq!(fence["protocol"]["minReaderVersion"], 1);

@@ -3,12 +3,12 @@
 //! The engine's tests include this file, and keep the objects of their mesh in it.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use shoal_ports::{FilePage, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{ChunkId, Error, Etag, Format, JobId, Manifest, ObjectName, Result};
 
@@ -36,11 +36,11 @@ pub(super) struct MemoryStore {
 
 impl MemoryStore {
     pub(super) fn put(&self, name: &str, content: impl Into<Bytes>) {
-        self.files.lock().unwrap().insert(name.into(), self.inline(content.into()));
+        self.files.lock().insert(name.into(), self.inline(content.into()));
     }
 
     pub(super) fn names(&self) -> Vec<String> {
-        self.files.lock().unwrap().keys().cloned().collect()
+        self.files.lock().keys().cloned().collect()
     }
 
     pub(super) fn fail_after(&self, calls: usize) {
@@ -48,11 +48,11 @@ impl MemoryStore {
     }
 
     fn require_listing(&self) -> Result<()> {
-        self.outage.lock().unwrap().as_ref().map_or(Ok(()), |_| Err(no_quorum("a listing")))
+        self.outage.lock().as_ref().map_or(Ok(()), |_| Err(no_quorum("a listing")))
     }
 
     fn has_quorum(&self, name: &str) -> bool {
-        self.outage.lock().unwrap().as_ref().is_none_or(|lost| !lost.contains(name))
+        self.outage.lock().as_ref().is_none_or(|lost| !lost.contains(name))
     }
 
     fn inline(&self, content: Bytes) -> Manifest {
@@ -69,15 +69,15 @@ impl MemoryStore {
     }
 
     pub(super) fn content(&self, manifest: &Manifest) -> Bytes {
-        let chunks = self.chunks.lock().unwrap();
+        let chunks = self.chunks.lock();
         let parts: Vec<&[u8]> = manifest.chunks.iter().map(|chunk| &chunks[&chunk.id][..]).collect();
         manifest.inline.clone().unwrap_or_else(|| parts.concat().into())
     }
 
     fn call<T: Send + 'static>(&self, work: impl FnOnce(&mut Files) -> Result<T>) -> BoxFuture<'static, Result<T>> {
-        let mut result = work(&mut self.files.lock().unwrap());
+        let mut result = work(&mut self.files.lock());
         if self.calls.fetch_add(1, SeqCst) + 1 == self.failing_call.load(SeqCst) {
-            let failure = self.failure.lock().unwrap().clone();
+            let failure = self.failure.lock().clone();
             result = Err(failure.unwrap_or(Error::Timeout { what: "a call".into(), ms: 1 }));
         }
         tokio::task::yield_now().map(|()| result).boxed()
@@ -149,7 +149,7 @@ impl TableStore for MemoryStore {
 
     fn create(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<bool>> {
         self.call(|files| {
-            if let Some(other) = self.before_create.lock().unwrap().take() {
+            if let Some(other) = self.before_create.lock().take() {
                 *files = other;
             }
             Ok(!files.contains_key(name) && files.insert(name.into(), self.inline(content)).is_none())
@@ -179,7 +179,7 @@ impl TableStore for MemoryStore {
     }
 
     fn publish(&self, _: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {
-        self.files.lock().unwrap().insert(format!("{folder}/{name}"), content);
+        self.files.lock().insert(format!("{folder}/{name}"), content);
         self.call(|_| Ok(()))
     }
 }

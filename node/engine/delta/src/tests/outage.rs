@@ -11,11 +11,11 @@ const HINT: &str = "b/t/_delta_log/_last_checkpoint";
 
 impl Table {
     fn lose(&self, names: &[&str]) {
-        *self.store.outage.lock().unwrap() = Some(names.iter().map(|name| name.to_string()).collect());
+        *self.store.outage.lock() = Some(names.iter().map(|name| name.to_string()).collect());
     }
 
     fn delete(&self, name: &str) {
-        self.store.files.lock().unwrap().remove(name).unwrap();
+        self.store.files.lock().remove(name).unwrap();
     }
 
     /// The version that a reader without a cache finds.

@@ -10,7 +10,7 @@ impl Table {
     async fn clean_up(&self) {
         let latest = self.latest().await;
         self.log.write_checkpoint(latest.version, &latest.anchor).await.unwrap();
-        let mut files = self.store.files.lock().unwrap();
+        let mut files = self.store.files.lock();
         (0..latest.version).for_each(|version| drop(files.remove(&self.log.entry_name(version))));
     }
 }
@@ -20,7 +20,7 @@ async fn a_refusal_of_the_store_is_an_unknown_outcome_from_the_put_on() {
     for calls in 0..4 {
         let table = Table::with_files(&[]).await;
         let transaction = table.begin("id", BlindAppend, &[]).await;
-        *table.store.failure.lock().unwrap() = Some(Error::invalid("the token has expired", ""));
+        *table.store.failure.lock() = Some(Error::invalid("the token has expired", ""));
         table.store.fail_after(calls);
         let error = table.commit(&transaction, &["a"]).await.unwrap_err();
         assert_eq!(error.is_unknown_outcome(), table.paths().await == ["a"], "after {calls} calls: {error}");
@@ -48,12 +48,12 @@ async fn a_cleanup_is_not_taken_for_a_drop() {
 #[tokio::test]
 async fn an_entry_in_a_gap_that_a_cleanup_has_left_is_not_reported_as_committed() {
     let table = Table::with_files(&["a"]).await;
-    let (slow, before) = (table.begin("slow", BlindAppend, &[]).await, table.store.files.lock().unwrap().clone());
+    let (slow, before) = (table.begin("slow", BlindAppend, &[]).await, table.store.files.lock().clone());
     table.append("b").await;
     table.append("c").await;
     table.clean_up().await;
-    let after = std::mem::replace(&mut *table.store.files.lock().unwrap(), before);
-    *table.store.before_create.lock().unwrap() = Some(after);
+    let after = std::mem::replace(&mut *table.store.files.lock(), before);
+    *table.store.before_create.lock() = Some(after);
     assert!(table.commit(&slow, &["lost"]).await.unwrap_err().is_unknown_outcome());
     assert_eq!(table.paths().await, ["a", "b", "c"]);
 }

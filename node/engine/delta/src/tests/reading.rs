@@ -65,7 +65,7 @@ async fn a_checkpoint_stands_for_the_entries_before_it() {
     table.commit(&table.begin("delete", Isolation::ReadsTable, &["a"]).await, &[]).await.unwrap();
     table.append("c").await;
     assert!(table.store.names().contains(&"b/t/_delta_log/_last_checkpoint".into()));
-    table.store.files.lock().unwrap().retain(|name, _| !name.ends_with(".json"));
+    table.store.files.lock().retain(|name, _| !name.ends_with(".json"));
     assert_eq!(table.append("d").await, 4);
     assert_eq!(table.paths().await, ["b", "c", "d"]);
     let snapshot = table.latest().await;
@@ -90,7 +90,7 @@ async fn earlier_versions_are_found_by_number_and_time() {
     }
     assert_eq!(files(AsOf::Version(4)).await, None);
 
-    table.store.files.lock().unwrap().remove("b/t/a");
+    table.store.files.lock().remove("b/t/a");
     let old = table.log.as_of(&table.cache, AsOf::Version(0)).await.unwrap().unwrap();
     let error = table.log.locate(&old, &old.files).await.unwrap_err();
     assert!(error.to_string().contains("b/t/a") && error.hint().contains("VACUUM"), "{error}");

@@ -40,7 +40,7 @@ async fn a_rename_that_fails_at_any_call_is_ended_by_the_next_reader_of_either_n
         for calls in 0.. {
             let (old, _) = table_with_history().await;
             let (new, snapshot) = (old.beside("c/u"), old.latest().await);
-            old.store.failure.lock().unwrap().clone_from(&failure);
+            old.store.failure.lock().clone_from(&failure);
             old.store.fail_after(calls);
             let renamed = old.log.rename(&snapshot, &new.log, "rename", None).await;
             let has_failed = old.store.failing_call.swap(0, SeqCst) <= old.store.calls.load(SeqCst);

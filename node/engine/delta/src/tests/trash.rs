@@ -113,12 +113,12 @@ async fn an_undrop_beside_a_drop_or_a_purge_gives_the_whole_table_or_none() {
 async fn an_undrop_leaves_a_table_alone_that_was_created_just_before_it() {
     let (table, _) = table_with_history().await;
     table.drop_for(HOUR_MS).await.unwrap();
-    let before = table.store.files.lock().unwrap().clone();
+    let before = table.store.files.lock().clone();
     table.commit(&creation("again"), &["new"]).await.unwrap();
-    let recreated = std::mem::replace(&mut *table.store.files.lock().unwrap(), before);
-    *table.store.before_create.lock().unwrap() = Some(recreated.clone());
+    let recreated = std::mem::replace(&mut *table.store.files.lock(), before);
+    *table.store.before_create.lock() = Some(recreated.clone());
     assert!(table.undrop().await.is_err());
-    assert_eq!(*table.store.files.lock().unwrap(), recreated);
+    assert_eq!(*table.store.files.lock(), recreated);
 }
 
 #[tokio::test]

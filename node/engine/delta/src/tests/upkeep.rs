@@ -14,11 +14,11 @@ impl Table {
         let table = Self::with_files(&["a"]).await;
         let first = table.latest().await;
         table.log.write_checkpoint(0, &first.anchor).await.unwrap();
-        let checkpoint = table.store.files.lock().unwrap().remove(&checkpoint_name(0)).unwrap();
+        let checkpoint = table.store.files.lock().remove(&checkpoint_name(0)).unwrap();
         for version in 1..=count {
             table.put_entry(version, first.timestamp_ms + version.cast_signed());
             if version.is_multiple_of(100) {
-                table.store.files.lock().unwrap().insert(checkpoint_name(version), checkpoint.clone());
+                table.store.files.lock().insert(checkpoint_name(version), checkpoint.clone());
             }
         }
         table.store.put("b/t/_delta_log/_last_checkpoint", json!({ "version": count / 100 * 100 }).to_string());
@@ -101,9 +101,9 @@ async fn a_cleanup_leaves_every_version_of_the_retention_and_the_last_checkpoint
 #[tokio::test]
 async fn a_cleanup_that_fails_at_any_call_leaves_the_table_whole_and_is_finished_later() {
     let (table, _) = Table::with_versions(110).await;
-    let (latest, whole) = (table.latest().await, table.store.files.lock().unwrap().clone());
+    let (latest, whole) = (table.latest().await, table.store.files.lock().clone());
     for calls in (0..450).step_by(37) {
-        table.store.files.lock().unwrap().clone_from(&whole);
+        table.store.files.lock().clone_from(&whole);
         table.store.fail_after(calls);
         let _ = table.log.clean_log(&latest, i64::MAX).await;
         table.store.failing_call.store(0, SeqCst);
@@ -153,7 +153,7 @@ async fn the_writer_of_a_checkpoint_leaves_it_if_a_cleanup_has_used_it_already()
     let read = table.latest().await;
     table.append("b").await;
     table.log.write_checkpoint(1, &read.anchor).await.unwrap();
-    table.store.files.lock().unwrap().remove(&table.log.entry_name(0));
+    table.store.files.lock().remove(&table.log.entry_name(0));
     let _ = table.log.write_checkpoint(1, &read.anchor).await;
     assert_eq!(table.paths().await, ["a", "b"]);
 }

@@ -9,13 +9,14 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures::channel::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use futures::future::{Either, select};
 use futures::stream::{self, StreamExt, TryStreamExt};
+use parking_lot::Mutex;
 use shoal_ports::{FrameStream, TaskIo};
 use shoal_types::{Error, InputPin, OutputId, PeerId, Result};
 use tokio::runtime::Handle;
@@ -193,7 +194,7 @@ impl Fetcher {
         let memory = self.outputs.memory();
         let credit = buffer.take_credit(&frame).await;
         if credit.is_none() && memory.is_over() {
-            let mut spool = buffer.spool.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut spool = buffer.spool.lock();
             let writer = self.spill_dir.writer_in(&mut spool)?;
             return Ok(FlowEvent::Spilled(writer.file(), writer.append(&frame)?));
         }

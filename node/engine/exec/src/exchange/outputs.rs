@@ -2,10 +2,11 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arrow::datatypes::SchemaRef;
+use parking_lot::Mutex;
 use shoal_ports::OutputSelection;
 use shoal_types::{Error, JobId, OutputId, Result};
 
@@ -156,7 +157,7 @@ impl TaskOutputs {
     }
 
     pub fn put(&self, id: OutputId, output: TaskOutput) {
-        let mut kept = self.lock();
+        let mut kept = self.kept.lock();
         if !kept.released.contains(&id.task.job) {
             kept.jobs.entry(id.task.job).or_default().insert(id, Arc::new(output));
         }
@@ -165,7 +166,7 @@ impl TaskOutputs {
     /// Returns the output that holds a selection, and the buckets of it to read. An output whose index cannot be read
     /// is lost.
     pub fn get(&self, id: OutputId, selection: &OutputSelection) -> Option<(Arc<TaskOutput>, Range<u32>)> {
-        let output = self.lock().jobs.get(&id.task.job)?.get(&id).cloned()?;
+        let output = self.kept.lock().jobs.get(&id.task.job)?.get(&id).cloned()?;
         match (selection, output.index.zip(output.spilled.clone())) {
             (OutputSelection::Keys, _) => Some((output.keys.clone()?, 0..1)),
             (OutputSelection::Sizes, None) => Some((sizes_output(&output, sizes_of(&output.buckets))?, 0..1)),
@@ -181,20 +182,20 @@ impl TaskOutputs {
     }
 
     pub fn remove(&self, id: OutputId) {
-        let dropped = self.lock().jobs.get_mut(&id.task.job).and_then(|outputs| outputs.remove(&id));
+        let dropped = self.kept.lock().jobs.get_mut(&id.task.job).and_then(|outputs| outputs.remove(&id));
         // Freeing memory and files happens outside the lock.
         drop(dropped);
     }
 
     pub fn forget(&self, job: JobId) {
-        let dropped = self.lock().jobs.remove(&job);
+        let dropped = self.kept.lock().jobs.remove(&job);
         // Freeing memory and files happens outside the lock.
         drop(dropped);
     }
 
     pub fn release(&self, job: JobId) {
         let dropped = {
-            let mut kept = self.lock();
+            let mut kept = self.kept.lock();
             if !kept.released.contains(&job) {
                 kept.released.push_back(job);
                 if kept.released.len() > RELEASED_JOBS_REMEMBERED {
@@ -205,9 +206,5 @@ impl TaskOutputs {
         };
         // Freeing memory and files happens outside the lock.
         drop(dropped);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, OutputsByJob> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

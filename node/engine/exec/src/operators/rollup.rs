@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::mem;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use arrow::array::RecordBatch;
@@ -28,6 +28,7 @@ use datafusion::physical_plan::stream::{EmptyRecordBatchStream, RecordBatchStrea
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::stream::{self, Stream, StreamExt};
+use parking_lot::{Mutex, MutexGuard};
 use shoal_arrow::single_input_plan_methods;
 use shoal_arrow::walk::Walk;
 
@@ -226,7 +227,7 @@ struct FeedQueue {
 
 impl GroupFeed {
     fn lock(&self) -> MutexGuard<'_, FeedQueue> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Turns a stream of rows into a plan, so that one of DataFusion's operators can read it.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use datafusion::common::{Result as DfResult, internal_err};
@@ -10,6 +10,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use futures::stream::{self, StreamExt};
+use parking_lot::Mutex;
 use shoal_arrow::batches::BatchStream;
 
 /// Serves a stream of rows, once.
@@ -37,7 +38,7 @@ impl PartitionStream for StreamedInput {
     }
 
     fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
-        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let rows = self.rows.lock().take();
         let rows = rows.unwrap_or_else(|| stream::iter([internal_err!("a streamed input is read twice")]).boxed());
         Box::pin(RecordBatchStreamAdapter::new(Arc::clone(&self.schema), rows))
     }

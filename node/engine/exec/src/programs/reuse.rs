@@ -3,12 +3,13 @@
 //! Nothing is ever invalidated: another program or input has another key.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use datafusion::common::Result as DfResult;
 use datafusion::execution::TaskContext;
 use datafusion::execution::disk_manager::DiskManager;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use shoal_arrow::error::external;
 use shoal_ports::Program;
 use shoal_types::{JobId, ProgramFile, ProgramReport, ResultKey};
@@ -139,7 +140,7 @@ async fn identity(step: &ProgramStep, runner: &ProgramRunner, script: &ProgramFi
 }
 
 fn identity_at(here: JobAtPeer) -> Identity {
-    let mut known = IDENTITIES.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut known = IDENTITIES.lock();
     if let Some((_, identity)) = known.iter().find(|(at, _)| *at == here) {
         return Arc::clone(identity);
     }

@@ -3,10 +3,11 @@
 use std::collections::HashSet;
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arrow::array::ArrayData;
 use arrow::datatypes::DataType;
+use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use quick_cache::{DefaultHashBuilder, OptionsBuilder, Weighter};
 
@@ -104,7 +105,7 @@ impl ColumnCache {
 
     /// Notes that a scan wanted a column and did not cache it.
     pub(super) fn note(&self, key: &ColumnKey) {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.seen.lock();
         if seen.len() >= SEEN_MAX {
             seen.clear();
         }
@@ -113,7 +114,7 @@ impl ColumnCache {
 
     /// Whether a column was noted, and is therefore worth caching.
     pub(super) fn has_seen(&self, key: &ColumnKey) -> bool {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner).contains(&self.hasher.hash_one(key))
+        self.seen.lock().contains(&self.hasher.hash_one(key))
     }
 
     /// Limits the cache to `room` bytes until the next call.

@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use datafusion::common::runtime::SpawnedTask;
+use parking_lot::Mutex;
 use shoal_types::Result;
 
 use super::{ByteSource, FileSnapshot, ScanCounters};
@@ -37,7 +38,7 @@ impl ReadAhead {
 
     /// Announces ranges that will be asked for together.
     pub(super) fn expect(&self, snapshot: &Arc<FileSnapshot>, ranges: &[Range<u64>]) {
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue.lock();
         let expected = |range| ExpectedRead { snapshot: Arc::clone(snapshot), range, read: None };
         queue.extend(coalesce(ranges).into_iter().map(expected));
         self.start_reads(&mut queue);
@@ -45,7 +46,7 @@ impl ReadAhead {
 
     /// Takes the read of a [coalesced](coalesce) range, if it has started.
     pub(super) fn take(&self, key: &str, range: &Range<u64>) -> Option<SpawnedTask<Result<Bytes>>> {
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue.lock();
         let at = queue.iter().position(|expected| expected.range == *range && expected.snapshot.key == key)?;
         let taken = queue.remove(at)?;
         self.start_reads(&mut queue);

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::fmt;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -13,6 +13,7 @@ use object_store::{
     CopyOptions, GetOptions, GetResult, GetResultPayload, ListResult, MultipartUpload, ObjectMeta, ObjectStore,
     PutMultipartOptions, PutOptions, PutPayload, PutResult, coalesce_ranges,
 };
+use parking_lot::Mutex;
 use shoal_types::{ChunkId, Error, Result};
 
 use super::read_ahead::{ReadAhead, coalesce};
@@ -208,7 +209,7 @@ impl SnapshotStore {
         }
         let bytes = self.source.chunk(chunk, None, &self.counters).await?;
         if is_remembered && bytes.len() <= CHUNK_CACHE_BYTES {
-            let mut chunks = self.chunks.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut chunks = self.chunks.lock();
             chunks.push((chunk, bytes.clone()));
             while chunks.iter().map(|(_, bytes)| bytes.len()).sum::<usize>() > CHUNK_CACHE_BYTES {
                 chunks.remove(0);
@@ -218,7 +219,7 @@ impl SnapshotStore {
     }
 
     fn cached_chunk(&self, chunk: ChunkId) -> Option<Bytes> {
-        let chunks = self.chunks.lock().unwrap_or_else(PoisonError::into_inner);
+        let chunks = self.chunks.lock();
         chunks.iter().find(|(id, _)| *id == chunk).map(|(_, bytes)| bytes.clone())
     }
 
@@ -232,7 +233,7 @@ impl SnapshotStore {
             if wanted * 2 >= u64::from(chunk.bytes) && wanted > 0 {
                 self.whole_chunk(chunk.id, true).await?;
             } else if end <= first {
-                self.chunks.lock().unwrap_or_else(PoisonError::into_inner).retain(|(id, _)| *id != chunk.id);
+                self.chunks.lock().retain(|(id, _)| *id != chunk.id);
             }
         }
         Ok(())

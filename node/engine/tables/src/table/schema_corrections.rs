@@ -9,10 +9,10 @@
 //! on this peer or another.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
 use arrow::datatypes::Schema;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_types::{Error, QuerySource, Result, wire};
@@ -69,7 +69,7 @@ impl SchemaCorrections {
     pub fn learn(&self, source: &QuerySource, notes: &[u8]) -> Result<()> {
         let query = key_of(source);
         let correction: SchemaCorrection = wire::decode(notes)?;
-        let mut queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queries = self.queries.lock();
         let known = queries.iter().position(|(known, _)| *known == query).and_then(|at| queries.remove(at));
         let mut corrections = known.map(|(_, corrections)| corrections).unwrap_or_default();
         match corrections.iter_mut().find(|known| known.file == correction.file) {
@@ -96,7 +96,7 @@ impl SchemaCorrections {
 
     pub fn of(&self, source: &QuerySource) -> Vec<SchemaCorrection> {
         let query = key_of(source);
-        let queries = self.queries.lock().unwrap_or_else(PoisonError::into_inner);
+        let queries = self.queries.lock();
         queries
             .iter()
             .find(|(known, _)| *known == query)

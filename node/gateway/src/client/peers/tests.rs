@@ -1,9 +1,8 @@
 //! A client among mock peers that hang.
 
-use std::sync::Mutex;
-
 use bytes::Bytes;
 use futures::stream;
+use parking_lot::Mutex;
 use serde_json::json;
 use shoal_runtime::PutCondition;
 use shoal_types::{KeyToken, ObjectName, RequestId, SecretText};
@@ -79,21 +78,21 @@ impl Mocks {
     async fn client_before(&self, mode: Mode, key: Option<KeyToken>) -> Client {
         let client = self.client(key);
         client.status().await.unwrap();
-        self.modes.lock().unwrap()[0] = mode;
+        self.modes.lock()[0] = mode;
         client
     }
 
     /// The peers that got a request with this text.
     fn that_heard(&self, text: &str) -> Vec<usize> {
-        self.heard.lock().unwrap().iter().filter(|(_, head)| head.contains(text)).map(|(at, _)| *at).collect()
+        self.heard.lock().iter().filter(|(_, head)| head.contains(text)).map(|(at, _)| *at).collect()
     }
 
     async fn serve(self: Arc<Self>, at: usize, mut socket: TcpStream) {
         let mut head = [0; 4096];
         let bytes = socket.read(&mut head).await.unwrap_or(0);
         let head = String::from_utf8_lossy(&head[..bytes]).into_owned();
-        self.heard.lock().unwrap().push((at, head.clone()));
-        let mode = self.modes.lock().unwrap()[at];
+        self.heard.lock().push((at, head.clone()));
+        let mode = self.modes.lock()[at];
         if mode == Mode::Crashing && head.contains("/v1/objects/") {
             return;
         }
@@ -102,7 +101,7 @@ impl Mocks {
         let answer = match mode {
             Mode::Frozen => String::new(),
             Mode::Freezing => {
-                self.modes.lock().unwrap()[at] = Mode::Frozen;
+                self.modes.lock()[at] = Mode::Frozen;
                 answer + &body[..1]
             }
             _ => answer + &body,
@@ -128,7 +127,7 @@ impl Mocks {
     }
 
     fn status(&self, own: usize, mesh: &str) -> String {
-        let modes = self.modes.lock().unwrap();
+        let modes = self.modes.lock();
         let member = |(at, gateway): (usize, &String)| {
             let version = if let Mode::WithoutRoutes(version) = modes[at] { version } else { "" };
             json!({

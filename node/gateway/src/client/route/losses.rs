@@ -5,9 +5,9 @@
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use reqwest::{Method, Request};
 
 use crate::client::{ClientError, Result};
@@ -55,7 +55,7 @@ struct Loss {
 impl Losses {
     /// Fails if the request has lost as many peers as it may, and `peer` is none of them.
     pub(in crate::client) fn check(&self, request: Option<RequestKey>, peer: &str) -> Result<()> {
-        let losses = self.lock();
+        let losses = self.0.lock();
         let counts = |loss: &&Loss| Some(loss.request) == request && loss.at.elapsed() < LOSS_AGE_MAX;
         let addresses: Vec<String> = losses.iter().filter(counts).map(|loss| loss.peer.clone()).collect();
         if addresses.len() < LOSSES_MAX || addresses.iter().any(|lost| lost == peer) {
@@ -67,7 +67,7 @@ impl Losses {
     /// Records that a peer was lost after the request had reached it.
     pub(in crate::client) fn record(&self, request: Option<RequestKey>, peer: &str) {
         let Some(request) = request else { return };
-        let mut losses = self.lock();
+        let mut losses = self.0.lock();
         losses.retain(|loss| loss.request != request || loss.peer != peer);
         if losses.len() == REMEMBERED_MAX {
             losses.pop_front();
@@ -77,10 +77,6 @@ impl Losses {
 
     /// Forgets the losses of a request that a peer has answered.
     pub(in crate::client) fn forget(&self, request: Option<RequestKey>) {
-        self.lock().retain(|loss| Some(loss.request) != request);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Loss>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().retain(|loss| Some(loss.request) != request);
     }
 }

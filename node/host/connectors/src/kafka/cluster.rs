@@ -1,12 +1,13 @@
 //! The leaders of the partitions of some topics, and idle connections to them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::fetch_request::FetchTopic;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse, TopicName};
+use parking_lot::Mutex;
 use shoal_ports::Direction;
 use shoal_remote::Dialer;
 use shoal_types::{Error, Result};
@@ -145,7 +146,7 @@ impl Cluster {
         self.topics = self.topics.iter().map(|known| self.renew(known, &answer)).collect::<Result<_>>()?;
         let urls =
             answer.brokers.iter().filter_map(|it| self.url_of(&it.host, it.port).ok()).take(ADVERTISED_MAX).collect();
-        let mut known = ADVERTISED.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = ADVERTISED.lock();
         if known.insert(self.named.clone(), urls).is_none() && known.len() > CLUSTERS_MAX {
             known.pop_first();
         }
@@ -185,7 +186,7 @@ impl Cluster {
 
 /// Tries the other brokers that were advertised last, with the credential of the first named one.
 async fn connect_advertised(dialer: &Dialer, brokers: &Brokers) -> Option<Connection> {
-    let advertised = ADVERTISED.lock().unwrap_or_else(PoisonError::into_inner).get(&brokers.urls)?.clone();
+    let advertised = ADVERTISED.lock().get(&brokers.urls)?.clone();
     let login = dialer.login(brokers.urls.first()?).await.ok()?;
     for url in advertised.into_iter().filter(|url| !brokers.urls.contains(url)) {
         let broker = Broker { dialer: dialer.clone(), url, uses_tls: brokers.uses_tls, login: login.clone() };

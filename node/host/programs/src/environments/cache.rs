@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::Deserialize;
 use shoal_types::{Error, Result};
 
@@ -95,7 +96,7 @@ impl EnvironmentCache {
     }
 
     fn held_leases(&self) -> MutexGuard<'_, BTreeMap<String, EnvironmentLease>> {
-        let mut leases = self.leases.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut leases = self.leases.lock();
         leases.retain(|_, lease| Arc::strong_count(&lease.0) > 1);
         leases
     }

@@ -1,7 +1,5 @@
 //! Finds out whether a store honours conditional puts. One that ignores them loses commits without an error.
 
-use std::sync::PoisonError;
-
 use bytes::Bytes;
 use shoal_types::{Error, Result, shown_url};
 
@@ -18,7 +16,7 @@ impl Stores {
     /// Puts `probe` twice if it is absent, and removes it. A bucket that refuses the second put is not tried again.
     pub(crate) async fn check_create(&self, probe: &Location) -> Result<()> {
         let target = self.target(probe).await?;
-        let checked = || self.checked.lock().unwrap_or_else(PoisonError::into_inner);
+        let checked = || self.checked.lock();
         if probe.service == Service::Hdfs || checked().contains(&target) {
             return Ok(());
         }

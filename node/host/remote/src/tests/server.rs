@@ -3,7 +3,9 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 #[derive(Debug, Clone)]
 pub(super) struct Request {
@@ -67,9 +69,9 @@ impl Server {
         let requests = server.requests.clone();
         std::thread::spawn(move || {
             for mut connection in listener.incoming().flatten() {
-                let number = requests.lock().unwrap().len();
+                let number = requests.lock().len();
                 if let Some(request) = read_request(&connection, number) {
-                    requests.lock().unwrap().push(request.clone());
+                    requests.lock().push(request.clone());
                     let _ = connection.write_all(&script(&request));
                 }
             }
@@ -78,7 +80,7 @@ impl Server {
     }
 
     pub(super) fn requests(&self) -> Vec<Request> {
-        self.requests.lock().unwrap().clone()
+        self.requests.lock().clone()
     }
 }
 

@@ -7,11 +7,12 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use async_compression::tokio::bufread::GzipDecoder;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use shoal_types::{Error, RemoteFile};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::OnceCell;
@@ -42,11 +43,11 @@ pub(super) struct Spool(Mutex<VecDeque<(RemoteFile, Slot)>>);
 
 impl Spool {
     pub(super) fn has(&self, file: &RemoteFile) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().any(|(kept, _)| kept == file)
+        self.0.lock().iter().any(|(kept, _)| kept == file)
     }
 
     pub(super) fn slot(&self, file: &RemoteFile) -> Slot {
-        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.0.lock();
         let known = slots.iter().position(|(kept, _)| kept == file).and_then(|at| slots.remove(at));
         let slot = known.map(|(_, slot)| slot).unwrap_or_default();
         let total = |slots: &VecDeque<(RemoteFile, Slot)>| {

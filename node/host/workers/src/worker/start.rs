@@ -1,8 +1,9 @@
 //! Starts a worker process, and checks that it is the program that was shipped.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_ports::Program;
 use shoal_programs::LocalPrograms;
 use shoal_tasks::worker::{Channel, Link, PID_VARIABLE, Setup, Side, VERSION};

@@ -9,10 +9,11 @@
 //! A reader that has read `LISTENS` knows that the stream is empty and that its other end waits. So nothing is
 //! acknowledged. A peer that reuses no streams neither sends that byte nor reads it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures::{AsyncReadExt, FutureExt};
 use libp2p::Stream;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_types::Result;
 
 use super::{accept, accept_back};
@@ -51,7 +52,7 @@ impl IdleStreams {
     }
 
     fn lock(&self) -> MutexGuard<'_, Vec<Stream>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

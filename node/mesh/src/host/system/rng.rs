@@ -1,5 +1,4 @@
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use rand::rngs::{StdRng, SysRng};
 use rand::{Rng as _, SeedableRng, TryRng};
 use shoal_ports::Rng;
@@ -29,7 +28,7 @@ impl OsRng {
 
 impl Rng for OsRng {
     fn next_u64(&self) -> u64 {
-        self.stream.lock().unwrap_or_else(PoisonError::into_inner).next_u64()
+        self.stream.lock().next_u64()
     }
 }
 

@@ -1,10 +1,8 @@
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use shoal_types::ChunkId;
-
-use super::lock;
 
 /// Verified chunks that were read lately, or their leaves, within a budget
 /// of bytes; the one that was asked for longest ago goes first.
@@ -28,7 +26,7 @@ impl Cache {
     }
 
     pub(super) fn get(&self, id: ChunkId) -> Option<Bytes> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let bytes = state.take(id)?;
         state.put(id, bytes.clone());
         Some(bytes)
@@ -39,7 +37,7 @@ impl Cache {
         if bytes.len() as u64 > self.bytes_max {
             return;
         }
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.take(id);
         state.put(id, bytes);
         while state.bytes > self.bytes_max
@@ -51,7 +49,7 @@ impl Cache {
     }
 
     pub(super) fn remove(&self, id: ChunkId) {
-        lock(&self.state).take(id);
+        self.state.lock().take(id);
     }
 }
 

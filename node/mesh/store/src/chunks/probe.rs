@@ -4,16 +4,16 @@ use std::sync::atomic::Ordering;
 
 use shoal_types::{ChunkId, Result};
 
-use super::{Chunks, TMP, lock, path};
+use super::{Chunks, TMP, path};
 
 impl Chunks {
     /// After a write has failed, repeats its steps with a small file. Costs nothing otherwise.
     pub(crate) fn probe(&self) -> Result<()> {
-        let Some(refused) = *lock(&self.refused) else { return Ok(()) };
+        let Some(refused) = *self.refused.lock() else { return Ok(()) };
         let tmp = format!("{TMP}/{}", self.next_tmp.fetch_add(1, Ordering::Relaxed));
         let probed = self.write_probe(&tmp, refused);
         match probed {
-            Ok(()) => *lock(&self.refused) = None,
+            Ok(()) => *self.refused.lock() = None,
             // What stays is removed at the next open.
             Err(_) => _ = self.disk.remove(&tmp),
         }

@@ -9,8 +9,8 @@
 //! whole and matches the database's first page, which changes with each commit.
 
 use std::io::{self, ErrorKind};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::{Disk, DiskFile};
 
 const FILE: &str = "registers.sums";
@@ -96,7 +96,7 @@ impl Checksums {
     }
 
     fn sums(&self) -> MutexGuard<'_, Vec<u32>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -4,9 +4,10 @@ use std::io::ErrorKind;
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use parking_lot::RwLock;
 use redb::{CompactionMode, Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use shoal_ports::{Disk, WritePriority};
 use shoal_types::{Error, Result};
@@ -142,7 +143,7 @@ impl Database {
             Ok(None) => return Err(foreign("an unknown format")),
             Err(error) => return Err(database.refusal(error)),
         }
-        *database.open.write().unwrap_or_else(PoisonError::into_inner) = Some(open);
+        *database.open.write() = Some(open);
         Ok(database)
     }
 
@@ -151,7 +152,7 @@ impl Database {
     /// # Errors
     /// Also if a commit changes that part meanwhile.
     pub(super) fn scrub(&self, offset: u64) -> std::io::Result<Option<u64>> {
-        let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
+        let open = self.open.read();
         // A database that is closed is verified when it is opened again.
         let Some(OpenDatabase { checksums, .. }) = open.as_ref() else { return Ok(None) };
         let length = checksums.file_bytes().saturating_sub(offset).min(SCRUBBED_BYTES as u64);
@@ -247,7 +248,7 @@ impl Database {
             return Ok(());
         }
         self.trustworthy()?;
-        let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.write();
         let Some(OpenDatabase { redb, checksums }) = open.as_mut() else { return Ok(()) };
         if let Err(error) = guarded(|| Ok(redb.compact(CompactionMode::Balanced)?)) {
             *open = None;
@@ -261,16 +262,16 @@ impl Database {
     /// Runs `work` on the open database, and decides what its error means.
     fn with<T>(&self, work: impl FnOnce(&OpenDatabase) -> Result<T, redb::Error>) -> Result<T> {
         self.trustworthy()?;
-        let mut open = self.open.read().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.read();
         if open.is_none() {
             drop(open);
-            let mut closed = self.open.write().unwrap_or_else(PoisonError::into_inner);
+            let mut closed = self.open.write();
             // Others may have been faster.
             if closed.is_none() {
                 *closed = Some(self.load(None).map_err(|error| self.failure(&error))?);
             }
             drop(closed);
-            open = self.open.read().unwrap_or_else(PoisonError::into_inner);
+            open = self.open.read();
         }
         let Some(database) = open.as_ref() else {
             return Err(self.health.failure("the registers are being opened again".into()));
@@ -280,7 +281,7 @@ impl Database {
         result.map_err(|error| {
             let failure = self.failure(&error);
             // Dropped before it is opened again: there are never two on one file.
-            *self.open.write().unwrap_or_else(PoisonError::into_inner) = None;
+            *self.open.write() = None;
             failure
         })
     }

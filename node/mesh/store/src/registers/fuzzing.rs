@@ -2,9 +2,10 @@
 //! crate `shoal-fuzz` only.
 
 use std::io::{self, ErrorKind};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::DiskFile;
 
 use super::log::{self, Log};
@@ -40,7 +41,7 @@ struct Memory(Arc<Mutex<Vec<u8>>>);
 
 impl Memory {
     fn lock(&self) -> MutexGuard<'_, Vec<u8>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

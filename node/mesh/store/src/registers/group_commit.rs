@@ -1,7 +1,8 @@
 use std::collections::BTreeMap;
-use std::sync::{Arc, Condvar, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use parking_lot::{Condvar, Mutex};
 use shoal_types::Result;
 
 use super::database::Table;
@@ -43,7 +44,7 @@ impl GroupCommit {
         if rows.is_empty() {
             return Ok(());
         }
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         state.rows.extend(rows);
         let batch = state.gathering.clone();
         loop {
@@ -53,7 +54,7 @@ impl GroupCommit {
             if !state.committing {
                 break;
             }
-            state = self.committed.wait(state).unwrap_or_else(PoisonError::into_inner);
+            self.committed.wait(&mut state);
         }
         // No commit is running and our batch is not done: it is the gathering one.
         state.committing = true;
@@ -61,7 +62,7 @@ impl GroupCommit {
         let rows = std::mem::take(&mut state.rows);
         drop(state);
         let result = self.journal.write(rows);
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         state.committing = false;
         let result = batch.result.get_or_init(|| result).clone();
         drop(state);

@@ -10,10 +10,11 @@ mod maintenance;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
 use shoal_ports::{Disk, DiskFile, WritePriority};
 use shoal_types::Result;
 
@@ -105,12 +106,12 @@ impl Journal {
     }
 
     fn write_if_room(&self, rows: Rows) -> Result<()> {
-        if lock(&self.writer).log.bytes() >= self.log_bytes.saturating_mul(BEHIND_MAX) {
+        if self.writer.lock().log.bytes() >= self.log_bytes.saturating_mul(BEHIND_MAX) {
             self.checkpoint()?;
         }
-        let mut writer = lock(&self.writer);
+        let mut writer = self.writer.lock();
         self.database.trustworthy()?;
-        let (record, has_patch) = log::record(&rows, &self.fresh.read().unwrap_or_else(PoisonError::into_inner).rows)?;
+        let (record, has_patch) = log::record(&rows, &self.fresh.read().rows)?;
         writer.has_patches |= has_patch;
         // Notes are few and short, and a peer cannot start without some of them.
         if rows.keys().any(|(table, _)| *table != Table::Notes) {
@@ -122,7 +123,7 @@ impl Journal {
         self.ends.write(writer.log.end());
         self.logged_bytes.fetch_add(writer.log.bytes() - before, Ordering::Relaxed);
         // From now on they may be read.
-        self.fresh.write().unwrap_or_else(PoisonError::into_inner).rows.extend(rows);
+        self.fresh.write().rows.extend(rows);
         if writer.log.bytes() >= self.log_bytes {
             self.is_due.store(true, Ordering::Relaxed);
         }
@@ -138,8 +139,8 @@ impl Journal {
     ///
     /// A log with patches counts at any length.
     pub(super) fn checkpoint(&self) -> Result<()> {
-        let _one = lock(&self.checkpointer);
-        let has_patches = lock(&self.writer).has_patches;
+        let _one = self.checkpointer.lock();
+        let has_patches = self.writer.lock().has_patches;
         self.checkpoint_if_at_least(if has_patches { 0 } else { self.log_bytes }).map(drop)
     }
 
@@ -151,21 +152,21 @@ impl Journal {
     /// spare log.
     fn checkpoint_if_at_least(&self, log_bytes: u64) -> Result<Arc<Rows>> {
         self.rotate(log_bytes)?;
-        let checkpointing = self.fresh.read().unwrap_or_else(PoisonError::into_inner).checkpointing.clone();
+        let checkpointing = self.fresh.read().checkpointing.clone();
         let Some((generation, rows)) = checkpointing else { return Ok(Arc::default()) };
         self.ends.sync();
         self.database.checkpoint(&rows, generation)?;
-        self.fresh.write().unwrap_or_else(PoisonError::into_inner).checkpointing = None;
-        let writer = lock(&self.writer);
+        self.fresh.write().checkpointing = None;
+        let writer = self.writer.lock();
         self.logged_bytes.store(writer.log.bytes(), Ordering::Relaxed);
         Ok(rows)
     }
 
     /// Starts the other log, so that the present one can be checkpointed.
     fn rotate(&self, log_bytes: u64) -> Result<()> {
-        let mut writer = lock(&self.writer);
+        let mut writer = self.writer.lock();
         self.database.trustworthy()?;
-        let mut fresh = self.fresh.write().unwrap_or_else(PoisonError::into_inner);
+        let mut fresh = self.fresh.write();
         // The last checkpoint has failed, for example on a full disk.
         if fresh.checkpointing.is_some() || writer.log.bytes() < log_bytes {
             return Ok(());
@@ -189,7 +190,7 @@ impl Journal {
     pub(super) fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>> {
         self.database.trustworthy()?;
         let row = (table, key.to_vec());
-        let found = self.fresh.read().unwrap_or_else(PoisonError::into_inner).find(&row).cloned();
+        let found = self.fresh.read().find(&row).cloned();
         match found {
             Some(value) => Ok(value),
             // Rows that were checkpointed meanwhile are there.
@@ -213,7 +214,7 @@ impl Journal {
         while all.len() < limit {
             let wanted = limit - all.len();
             // In this order, rows that are checkpointed in between are read twice, not missed.
-            let fresh = self.fresh.read().unwrap_or_else(PoisonError::into_inner).range(table, &from, prefix, wanted);
+            let fresh = self.fresh.read().range(table, &from, prefix, wanted);
             let checkpointed = self.database.scan(table, from.as_ref().map(Vec::as_slice), prefix, wanted)?;
             // Beyond the end of a full page its source is not known.
             let last_of = |full: bool, last: Option<&Vec<u8>>| last.filter(|_| full).cloned();
@@ -260,8 +261,4 @@ impl UnflushedRows {
         }
         all
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

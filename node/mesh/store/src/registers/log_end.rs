@@ -5,8 +5,8 @@
 //! the peer stops. So it is exact after the process is killed, and may be behind after a power cut.
 
 use std::io;
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
+use parking_lot::{RwLock, RwLockReadGuard};
 use shoal_ports::{Disk, DiskFile};
 
 pub(super) const FILE: &str = "registers.end";
@@ -44,7 +44,7 @@ impl LogEnds {
         file.write_at(offset(end.generation + 1), &[0; SLOT_BYTES])?;
         file.write_at(offset(end.generation), &encode(end))?;
         file.sync().and_then(|()| disk.sync_dir(""))?;
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = file;
+        *self.0.write() = file;
         Ok(true)
     }
 
@@ -62,7 +62,7 @@ impl LogEnds {
     }
 
     fn file(&self) -> RwLockReadGuard<'_, Box<dyn DiskFile>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read()
     }
 }
 

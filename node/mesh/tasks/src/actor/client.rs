@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use shoal_actor::{Batch, CallerId, Creation, check_name};
 use shoal_ports::Clock;
 use shoal_runtime::{ActorAnswer, ActorRequest, ActorWork, Peer};
@@ -15,8 +16,8 @@ use shoal_types::{Error, ErrorClass, ObjectName, Result, Shipment};
 
 use super::shipping::ActorShipping;
 use super::{Actor, bytes_of, class_of};
+use crate::Tasks;
 use crate::encoding::decode;
-use crate::{Tasks, lock};
 
 /// How long a call is sent again, and the pause before.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -85,7 +86,7 @@ impl ActorClient {
 
     /// Call it when an actor was removed.
     pub fn forget(&self, name: &str) {
-        lock(&self.versions).retain(|known, _| known.as_str() != name);
+        self.versions.lock().retain(|known, _| known.as_str() != name);
     }
 
     /// Offers this program's code to an actor without calling it.
@@ -101,15 +102,15 @@ impl ActorClient {
         if let Some(shipping) = self.shipping.get() {
             shipping.attach_code(&mut request).await?;
         }
-        let known = lock(&self.versions).get(&request.name).copied();
+        let known = self.versions.lock().get(&request.name).copied();
         let since = match known.filter(|(_, asked)| self.clock.now() < *asked + VERSION_FRESH) {
             Some((version, _)) => version,
             None => self.ask(request.clone()).await?.version.unwrap_or_default(),
         };
-        let (caller, number) = lock(&self.callers).take();
+        let (caller, number) = self.callers.lock().take();
         request.work = ActorWork::Calls(Batch { caller, number, since, is_resent: false, messages: vec![message] });
         let mut answer = self.ask(request).await?;
-        lock(&self.callers).idle.push(caller);
+        self.callers.lock().idle.push(caller);
         answer.replies.pop().unwrap_or_else(|| Err(Error::bug("a call of an actor has no reply")))
     }
 
@@ -122,7 +123,7 @@ impl ActorClient {
                     if let Some(shipping) = self.shipping.get() {
                         shipping.warn_if_outdated(&request, &answer);
                     }
-                    let mut versions = lock(&self.versions);
+                    let mut versions = self.versions.lock();
                     if versions.len() >= VERSIONS_MAX {
                         versions.clear();
                     }
@@ -131,7 +132,7 @@ impl ActorClient {
                 }
                 Err(error) => error,
             };
-            lock(&self.versions).remove(&request.name);
+            self.versions.lock().remove(&request.name);
             let may_pass = error.class() == ErrorClass::Retry;
             if let ActorWork::Calls(batch) = &mut request.work {
                 batch.is_resent = !batch.messages.is_empty();

@@ -1,12 +1,12 @@
 //! The outputs of finished tasks, until their job is released.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_types::{Error, JobId, OutputId, PeerId, Result};
 
 use crate::handles::Lease;
-use crate::lock;
 use crate::pipeline::graph::Graph;
 use crate::run::{FrameStore, Run};
 
@@ -52,35 +52,35 @@ impl OutputsByJob {
 impl Outputs {
     /// The store of a job's outputs; `unused` if it has none yet.
     pub(super) fn store_of(&self, job: JobId, unused: FrameStore) -> Result<FrameStore> {
-        Ok(lock(&self.0).of(job, &unused).ok_or(Error::Cancelled)?.store.clone())
+        Ok(self.0.lock().of(job, &unused).ok_or(Error::Cancelled)?.store.clone())
     }
 
     pub(super) fn graph_of(&self, job: JobId, store: &FrameStore) -> Result<GraphSlot> {
-        Ok(lock(&self.0).of(job, store).ok_or(Error::Cancelled)?.graph.clone())
+        Ok(self.0.lock().of(job, store).ok_or(Error::Cancelled)?.graph.clone())
     }
 
     pub(super) fn keep(&self, output: OutputId, buckets: Vec<Run>, store: &FrameStore) -> Result<()> {
-        lock(&self.0).of(output.task.job, store).ok_or(Error::Cancelled)?.buckets.insert(output, buckets);
+        self.0.lock().of(output.task.job, store).ok_or(Error::Cancelled)?.buckets.insert(output, buckets);
         Ok(())
     }
 
     pub(super) fn keep_lease(&self, job: JobId, lease: Lease) -> Result<()> {
-        lock(&self.0).jobs.get_mut(&job).ok_or(Error::Cancelled)?.lease.merge(lease);
+        self.0.lock().jobs.get_mut(&job).ok_or(Error::Cancelled)?.lease.merge(lease);
         Ok(())
     }
 
     pub(super) fn bucket(&self, output: OutputId, bucket: u32, holder: PeerId) -> Result<Run> {
-        let all = lock(&self.0);
+        let all = self.0.lock();
         let run = all.jobs.get(&output.task.job).and_then(|job| job.buckets.get(&output)?.get(bucket as usize));
         run.cloned().ok_or(Error::OutputLost { output, holder })
     }
 
     pub(super) fn forget(&self, job: JobId) {
-        lock(&self.0).jobs.remove(&job);
+        self.0.lock().jobs.remove(&job);
     }
 
     pub(super) fn release(&self, job: JobId) {
-        let all = &mut *lock(&self.0);
+        let all = &mut *self.0.lock();
         all.jobs.remove(&job);
         if all.released.len() >= RELEASED_MAX {
             all.released.pop_front();

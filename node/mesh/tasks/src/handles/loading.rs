@@ -13,7 +13,6 @@ use shoal_types::{Error, Result, wire};
 use super::decoded_cache::{Decoded, Key, Residency};
 use super::{HandleStore, StoredValue};
 use crate::blocking::wait_for;
-use crate::lock;
 use crate::panics::catch_panic;
 
 /// The interval at which the cache is swept, and at which a value that waits for room tries again.
@@ -62,7 +61,7 @@ struct RunningLoad {
 
 impl Drop for RunningLoad {
     fn drop(&mut self) {
-        let waiters = lock(&self.store.cache).finish(&self.key, self.outcome.as_ref().ok());
+        let waiters = self.store.cache.lock().finish(&self.key, self.outcome.as_ref().ok());
         waiters.into_iter().for_each(|waiter| drop(waiter.send(self.outcome.clone())));
     }
 }
@@ -70,7 +69,7 @@ impl Drop for RunningLoad {
 impl HandleStore {
     /// The estimated memory of the decoded values on this peer.
     pub fn decoded_bytes(&self) -> u64 {
-        lock(&self.cache).used_bytes
+        self.cache.lock().used_bytes
     }
 
     pub(super) async fn load<T: Send + Sync + 'static>(self: &Arc<Self>, load: Load) -> Result<Arc<T>> {
@@ -79,13 +78,13 @@ impl HandleStore {
 
     /// Like [`HandleStore::load`], on the thread of a task.
     pub(super) fn load_blocking<T: Send + Sync + 'static>(self: &Arc<Self>, load: Load) -> Result<Arc<T>> {
-        let cached = lock(&self.cache).get(&load.key);
+        let cached = self.cache.lock().get(&load.key);
         downcast(cached.map_or_else(|| wait_for(&self.threads, self.clone().load_untyped(load)), Ok)?)
     }
 
     /// Refuses a value that could never fit into the budget.
     pub(super) fn check_size(&self, type_name: &str, bytes: u64) -> Result<()> {
-        let budget = lock(&self.cache).budget_bytes;
+        let budget = self.cache.lock().budget_bytes;
         if bytes > budget { Err(self.no_room(type_name, bytes)) } else { Ok(()) }
     }
 
@@ -93,7 +92,7 @@ impl HandleStore {
         let (waiter, outcome) = oneshot::channel();
         let key = load.key;
         let is_first = {
-            let mut cache = lock(&self.cache);
+            let mut cache = self.cache.lock();
             if let Some(value) = cache.get(&key) {
                 return Ok(value);
             }
@@ -133,9 +132,9 @@ impl HandleStore {
         let bytes = stored.measure.memory_bytes;
         let chunk = stored.blob.chunks().last().map(|chunk| chunk.id);
         for _ in 0..ROOM_TICKS {
-            let evicted = lock(&self.cache).reserve(key, bytes, chunk, residency);
+            let evicted = self.cache.lock().reserve(key, bytes, chunk, residency);
             if let Some(evicted) = evicted {
-                if !std::mem::replace(&mut lock(&self.cache).is_swept, true) {
+                if !std::mem::replace(&mut self.cache.lock().is_swept, true) {
                     self.spawner.spawn("sweep decoded values", self.clone().sweep().boxed());
                 }
                 self.discard(evicted).await;
@@ -156,7 +155,7 @@ impl HandleStore {
         for tick in (0..IDLE_TICKS).cycle() {
             self.clock.sleep(TICK).await;
             let (idle, has_grown) = {
-                let mut cache = lock(&self.cache);
+                let mut cache = self.cache.lock();
                 if cache.used_bytes == 0 {
                     cache.is_swept = false;
                     return;
@@ -168,7 +167,7 @@ impl HandleStore {
             {
                 // If a peer does not answer, the values stay until a later sweep or until their room is needed.
                 let unheld = BTreeSet::from_iter(chunks.unheld(idle).await.unwrap_or_default());
-                let evicted = lock(&self.cache).evict_released(&unheld);
+                let evicted = self.cache.lock().evict_released(&unheld);
                 self.discard(evicted).await;
             }
         }
@@ -182,7 +181,7 @@ impl HandleStore {
     }
 
     fn no_room(&self, type_name: &str, bytes: u64) -> Error {
-        let cache = lock(&self.cache);
+        let cache = self.cache.lock();
         let what = format!(
             "a broadcast {type_name} needs about {} MiB, but peer {} has {} MiB for such values, of which {} are taken",
             bytes.div_ceil(1 << 20),

@@ -1,11 +1,12 @@
 //! A peer's access to the bytes behind handles.
 
 use std::cell::RefCell;
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use shoal_ports::{Clock, Spawner};
 use shoal_types::{ChunkId, ChunkRef, Error, PeerId, Result};
 

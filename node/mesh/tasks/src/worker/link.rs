@@ -6,19 +6,19 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::io::{self, BufReader, BufWriter, Read, Write};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, mpsc};
 use std::task::{Poll, Waker};
 
 use bytes::Bytes;
 use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use shoal_ports::ByteStream;
 use shoal_types::{Error, Result, wire};
 
 use super::frame::{Frame, Kind, PAYLOAD_BYTES_MAX};
-use crate::lock;
 
 /// A sender waits while so many of its bytes are unconsumed.
 const WINDOW_BYTES: u64 = 2 << 20;
@@ -88,7 +88,7 @@ impl Link {
     }
 
     pub fn open(&self) -> Channel {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         state.last_id += 2;
         let id = state.last_id;
         let is_closed = state.outgoing.is_none();
@@ -101,7 +101,7 @@ impl Link {
 
     /// Closes all channels, and sends nothing more.
     pub fn close(&self) {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         state.outgoing = None;
         let mut waiters = Vec::new();
         for channel in state.channels.values_mut() {
@@ -113,7 +113,7 @@ impl Link {
     }
 
     pub fn is_closed(&self) -> bool {
-        lock(&self.0).outgoing.is_none()
+        self.0.lock().outgoing.is_none()
     }
 
     fn new(side: Side) -> (Self, mpsc::Receiver<Frame>) {
@@ -131,7 +131,7 @@ impl Link {
     /// Returns `None` if the frame violates the protocol.
     fn deliver(&self, frame: Frame, accepted: &UnboundedSender<Channel>) -> Option<()> {
         let id = frame.channel;
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         if let Some(channel) = state.channels.get_mut(&id) {
             channel.receive(frame)?;
             let waiters = std::mem::take(&mut channel.waiters);
@@ -150,7 +150,7 @@ impl Link {
     }
 
     fn post(&self, frame: Frame) {
-        if let Some(outgoing) = &lock(&self.0).outgoing {
+        if let Some(outgoing) = &self.0.lock().outgoing {
             drop(outgoing.send(frame));
         }
     }
@@ -311,7 +311,7 @@ impl Channel {
 
     fn wait<T>(&self, mut check: impl FnMut(&mut ChannelState) -> Option<T>) -> impl Future<Output = T> {
         poll_fn(move |context| {
-            let mut link = lock(&self.link.0);
+            let mut link = self.link.0.lock();
             let state = link.channels.entry(self.id).or_default();
             let value = check(state);
             if value.is_none() && !state.waiters.iter().any(|waiter| waiter.will_wake(context.waker())) {
@@ -324,7 +324,7 @@ impl Channel {
 
 impl Drop for Channel {
     fn drop(&mut self) {
-        let state = lock(&self.link.0).channels.remove(&self.id);
+        let state = self.link.0.lock().channels.remove(&self.id);
         if state.is_some_and(|state| !state.is_closed) {
             self.signal(Kind::Close, Bytes::new());
         }

@@ -6,16 +6,16 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use shoal_ports::TaskHandle;
 use shoal_types::{Error, Result};
 
-use crate::common::lock;
 use crate::common::node::Node;
 use crate::common::shutdown::StopReason;
 use crate::common::subscriber::Subscriber;
@@ -77,11 +77,11 @@ pub struct BackgroundLoops {
 impl BackgroundLoops {
     /// The status of each loop, by name.
     pub fn statuses(&self) -> Vec<LoopStatus> {
-        lock(&self.statuses).values().cloned().collect()
+        self.statuses.lock().values().cloned().collect()
     }
 
     fn update(&self, name: &'static str, change: impl FnOnce(&mut LoopStatus)) {
-        change(lock(&self.statuses).entry(name).or_insert_with(|| LoopStatus { name, ..LoopStatus::default() }));
+        change(self.statuses.lock().entry(name).or_insert_with(|| LoopStatus { name, ..LoopStatus::default() }));
     }
 }
 

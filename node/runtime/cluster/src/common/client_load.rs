@@ -1,9 +1,10 @@
 //! Whether clients wait for this peer, directly or through other peers.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::common::lock;
+use parking_lot::Mutex;
+
 use crate::common::node::Node;
 
 /// The client requests under way.
@@ -36,25 +37,25 @@ impl ClientLoad {
 
     /// Whether a client waits, or is likely to return in a moment.
     pub fn is_busy(&self, now: Duration) -> bool {
-        let state = lock(&self.0);
+        let state = self.0.lock();
         state.under_way > 0 || state.ended.is_some_and(|ended| now.saturating_sub(ended) < Self::LINGER)
     }
 
     /// Returns the total time so far in which some client has waited.
     pub fn occupied_time(&self, now: Duration) -> Duration {
-        let state = &mut *lock(&self.0);
+        let state = &mut *self.0.lock();
         state.count_until(now);
         state.occupied
     }
 
     fn begin(&self, now: Duration) {
-        let state = &mut *lock(&self.0);
+        let state = &mut *self.0.lock();
         state.count_until(now);
         state.under_way += 1;
     }
 
     fn end(&self, now: Duration) {
-        let state = &mut *lock(&self.0);
+        let state = &mut *self.0.lock();
         state.count_until(now);
         state.under_way -= 1;
         state.ended = Some(now);

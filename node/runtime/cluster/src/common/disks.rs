@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future::{Either, select};
+use parking_lot::Mutex;
 use shoal_ports::StoreUsage;
 use shoal_types::{DiskState, Error, PeerId, Result};
 use tokio::sync::Semaphore;
 
 pub use crate::common::disk_watchdog::DiskCall;
 use crate::common::disk_watchdog::DiskWatchdog;
-use crate::common::lock;
 use crate::common::node::Node;
 use crate::common::watch::Watch;
 
@@ -58,7 +58,7 @@ pub struct PendingCall {
 
 impl Drop for PendingCall {
     fn drop(&mut self) {
-        lock(&self.watchdog).end(self.call, self.number);
+        self.watchdog.lock().end(self.call, self.number);
     }
 }
 
@@ -78,27 +78,27 @@ impl Default for Disks {
 impl Disks {
     /// Whether a peer's disk fails or hangs. A full disk does not count.
     pub fn is_sick(&self, peer: PeerId) -> bool {
-        lock(&self.sick).contains_key(&peer)
+        self.sick.lock().contains_key(&peer)
     }
 
     /// All peers whose disks fail or hang.
     pub fn sick(&self) -> BTreeMap<PeerId, SickDisk> {
-        lock(&self.sick).clone()
+        self.sick.lock().clone()
     }
 
     /// Has the watchdog time a call. Move the result into the blocking work.
     pub fn begin(&self, call: DiskCall) -> PendingCall {
-        PendingCall { watchdog: self.watchdog.clone(), call, number: lock(&self.watchdog).begin(call) }
+        PendingCall { watchdog: self.watchdog.clone(), call, number: self.watchdog.lock().begin(call) }
     }
 
     /// Whether such calls hang here.
     pub fn hangs(&self, call: DiskCall) -> bool {
-        lock(&self.watchdog).hangs(call)
+        self.watchdog.lock().hangs(call)
     }
 
     /// Whether calls of any kind hang here.
     pub fn has_hang(&self) -> bool {
-        lock(&self.watchdog).hanging().is_some()
+        self.watchdog.lock().hanging().is_some()
     }
 
     /// Whether this peer follows a layout that it could not store. Its acceptor is then behind that layout.
@@ -113,12 +113,12 @@ impl Disks {
 
     /// Records what the store has said of its disk.
     pub fn note_status(&self, usage: StoreUsage, state: DiskState) {
-        *lock(&self.last_status) = (usage, state);
+        *self.last_status.lock() = (usage, state);
     }
 
     fn status(&self) -> (StoreUsage, DiskState) {
-        let (usage, state) = lock(&self.last_status).clone();
-        let hanging = lock(&self.watchdog).hanging();
+        let (usage, state) = self.last_status.lock().clone();
+        let hanging = self.watchdog.lock().hanging();
         (usage, hanging.map_or(state, |call| DiskState::Failed { why: call.hang().into() }))
     }
 }
@@ -188,7 +188,7 @@ impl Node {
 
     /// Advances the watchdog and expires old reports. Returns why the disk here is sick, if it is.
     pub fn tick_disks(&self) -> Option<String> {
-        lock(&self.disks.watchdog).tick();
+        self.disks.watchdog.lock().tick();
         self.disks.hangs.change(|_| self.disks.has_hang());
         let why = match self.disks.status().1 {
             DiskState::Failed { why } | DiskState::Gone { why } => Some(why),
@@ -208,7 +208,7 @@ impl Node {
     /// Records why a peer's disk is sick, or that it works. A change wakes all who watch the members.
     pub fn note_disk_report(&self, peer: PeerId, why: Option<&str>) {
         let reported = self.ports.clock.now();
-        let mut sick = lock(&self.disks.sick);
+        let mut sick = self.disks.sick.lock();
         let before = sick.remove(&peer).map(|disk| disk.since);
         if let Some(why) = why {
             let why = why.chars().take(WHY_CHARS_MAX).collect();

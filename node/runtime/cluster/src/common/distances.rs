@@ -5,18 +5,18 @@
 mod round_trip;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join;
 use futures::{FutureExt, StreamExt, stream};
+use parking_lot::{Mutex, MutexGuard};
 use shoal_messages::{Request, Response};
 use shoal_types::{PeerId, Result};
 use tokio::sync::Notify;
 
 use self::round_trip::{Distance, RoundTrip};
 use crate::common::background;
-use crate::common::lock;
 use crate::common::node::Node;
 use crate::common::sites::Sites;
 
@@ -319,6 +319,6 @@ impl Node {
 
     /// Where the member table is needed too, that is locked first.
     fn distance_table(&self) -> MutexGuard<'_, DistanceTable> {
-        lock(&self.distances.table)
+        self.distances.table.lock()
     }
 }

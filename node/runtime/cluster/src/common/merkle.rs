@@ -4,11 +4,10 @@
 //! under one layout. They are kept until the next walk.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_types::{LayoutId, MerkleTree, PeerId};
-
-use crate::common::lock;
 
 /// Leaves of all trees together, of some 24 bytes each; twice that while new trees are
 /// built. Millions of items shared with fifty partners need as many. Partners beyond
@@ -23,13 +22,13 @@ impl PublishedTrees {
     /// Replaces the trees that others see.
     pub fn publish(&self, table: MerkleTrees) -> Arc<MerkleTrees> {
         let table = Arc::new(table);
-        *lock(&self.0) = Some(table.clone());
+        *self.0.lock() = Some(table.clone());
         table
     }
 
     /// Withdraws outdated trees.
     pub fn clear(&self) {
-        *lock(&self.0) = None;
+        *self.0.lock() = None;
     }
 
     /// The hashes of what is shared with a partner: of all branches, or of the leaves
@@ -45,7 +44,7 @@ impl PublishedTrees {
     }
 
     fn look<T>(&self, layout: LayoutId, partner: PeerId, look: impl FnOnce(&MerkleTree) -> T) -> Option<T> {
-        let table = lock(&self.0).clone().filter(|table| table.layout == layout)?;
+        let table = self.0.lock().clone().filter(|table| table.layout == layout)?;
         table.with(partner).map(look)
     }
 }

@@ -6,16 +6,16 @@
 mod estimate;
 mod sampling;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use shoal_ports::Clock;
 use shoal_types::{Layout, PeerId};
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use self::estimate::{Company, Estimate};
-use crate::common::lock;
 
 /// A machine's clocks, with the wall clock corrected to the mesh time.
 pub struct MeshClock {
@@ -69,9 +69,9 @@ impl MeshClock {
 
     /// Advances the estimate to the present, so that no caller sees a jump of the machine's clock.
     fn read<T>(&self, visit: impl FnOnce(&mut Estimate) -> T) -> T {
-        let mut estimate = lock(&self.estimate);
+        let mut estimate = self.estimate.lock();
         if estimate.advance(self.machine.now(), self.machine.wall_ms()) {
-            *lock(&self.unanswered_at) = None;
+            *self.unanswered_at.lock() = None;
             self.jumped.notify_one();
         }
         visit(&mut estimate)

@@ -1,11 +1,12 @@
 //! The node that all services of a peer run on.
 
 use std::future::Future;
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{Either, FutureExt, select};
+use parking_lot::Mutex;
 use shoal_messages::{Request, Response};
 use shoal_ports::{Ports, TaskHandle};
 use shoal_types::{Error, Layout, MeshSettings, PeerId, PeerInfo, RecoveryRecord, Result};
@@ -16,7 +17,6 @@ use crate::common::cluster_map::ClusterMap;
 use crate::common::config::PeerConfig;
 use crate::common::disks::Disks;
 use crate::common::distances::Distances;
-use crate::common::lock;
 use crate::common::member_table::MemberTable;
 use crate::common::mesh_time::MeshClock;
 use crate::common::meters::Meters;
@@ -94,7 +94,7 @@ impl Node {
 
     /// What this peer reports about itself now.
     pub fn info(&self) -> Arc<PeerInfo> {
-        lock(&self.info).clone()
+        self.info.lock().clone()
     }
 
     /// Whether this peer is a guest. That changes only with a restart.
@@ -104,7 +104,7 @@ impl Node {
 
     /// Changes what this peer reports about itself. New links get it at once.
     pub(crate) fn change_info(&self, change: impl FnOnce(&mut PeerInfo)) {
-        let mut info = lock(&self.info);
+        let mut info = self.info.lock();
         let mut changed = (**info).clone();
         change(&mut changed);
         if changed != **info {

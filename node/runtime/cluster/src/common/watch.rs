@@ -1,7 +1,6 @@
 //! A value that one service writes and all others can read.
 
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
-
+use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 
 /// Changed in place, however large it is. Waiting tasks are woken in the order in which
@@ -36,7 +35,7 @@ impl<T> Watch<T> {
 
     /// Applies `change`, which returns whether it changed the value.
     pub fn change(&self, change: impl FnOnce(&mut T) -> bool) {
-        let inner = &mut *self.inner.write().unwrap_or_else(PoisonError::into_inner);
+        let inner = &mut *self.inner.write();
         if change(&mut inner.value) {
             inner.version += 1;
             self.changed.notify_waiters();
@@ -59,7 +58,7 @@ impl<T> Watch<T> {
 
     // The value is whole even if a holder panicked.
     fn read(&self) -> RwLockReadGuard<'_, VersionedValue<T>> {
-        self.inner.read().unwrap_or_else(PoisonError::into_inner)
+        self.inner.read()
     }
 }
 

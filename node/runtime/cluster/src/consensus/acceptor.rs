@@ -12,7 +12,6 @@ use shoal_types::{Ballot, BucketName, Error, LayoutId, RegisterKey, RegisterOp, 
 use crate::common::background::catch_blocking_panic;
 use crate::common::disks::DiskCall;
 use crate::common::fault_injection::InjectedBug;
-use crate::common::lock;
 use crate::common::shutdown::StopReason;
 use crate::consensus::Consensus;
 use crate::consensus::fence::Fence;
@@ -118,7 +117,7 @@ impl AcceptorState {
         }
         for (fence, reply) in self.fences.drain(..) {
             self.fence = fence;
-            *lock(&self.consensus.fence) = fence;
+            *self.consensus.fence.lock() = fence;
             let _ = reply.send(());
         }
         let mut batch = Vec::new();
@@ -335,7 +334,7 @@ impl Consensus {
     async fn read_accepted(&self, layout: LayoutId, key: RegisterKey, op: &RegisterOp) -> Result<RegisterReply> {
         let is_in_force = || match self.has_injected(InjectedBug::NoFence) {
             true => Ok(()),
-            false => lock(&self.fence).admits(self.me, &key, layout),
+            false => self.fence.lock().admits(self.me, &key, layout),
         };
         is_in_force()?;
         let store = self.ports.store.clone();

@@ -1,13 +1,11 @@
 //! Remembers this peer's last write to the registers that it replaces again and again.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_register::ChosenValue;
 use shoal_types::{LayoutId, RegisterKey};
-
-use crate::common::lock;
 
 /// The registers that are remembered, each with its value. Others are written in two phases.
 const REGISTERS_MAX: usize = 256;
@@ -26,11 +24,11 @@ struct LastWrite {
 
 impl Chains {
     pub(super) fn take(&self, key: &RegisterKey, layout: LayoutId) -> Option<ChosenValue> {
-        lock(&self.0).remove(key).filter(|last| last.layout == layout).map(|last| last.chosen)
+        self.0.lock().remove(key).filter(|last| last.layout == layout).map(|last| last.chosen)
     }
 
     pub(super) fn remember(&self, key: &RegisterKey, layout: LayoutId, chosen: ChosenValue, now: Duration) {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         if all.len() >= REGISTERS_MAX {
             all.retain(|_, last| now < last.at + IDLE);
         }

@@ -8,17 +8,17 @@
 //! Slots only improve fairness and are bounded in time; safety rests on ballots.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::channel::oneshot;
 use futures::future::{Either, select};
+use parking_lot::Mutex;
 use shoal_messages::{FlowHeader, RegisterSlot};
 use shoal_ports::{Flow, FlowReader, FlowWriter};
 use shoal_types::{Error, PeerId, RegisterKey, Result, wire};
 use tokio::sync::Mutex as AsyncMutex;
 
-use crate::common::lock;
 use crate::common::rpc::send_error;
 use crate::consensus::Consensus;
 
@@ -90,7 +90,7 @@ struct QueuePlace {
 
 impl QueuePlace {
     fn new(consensus: &Arc<Consensus>, key: &RegisterKey, of: PeerId) -> Result<Self> {
-        let mut state = lock(&consensus.contention.0);
+        let mut state = consensus.contention.0.lock();
         let (all, of_one) = (state.places.values().sum::<usize>(), state.places.get(&of).copied().unwrap_or_default());
         if all >= PLACES_MAX || of_one >= PLACES_OF_ONE_MAX {
             return Err(Error::Busy { peer: consensus.me, retry_after_ms: 100 });
@@ -104,7 +104,7 @@ impl QueuePlace {
 
 impl Drop for QueuePlace {
     fn drop(&mut self) {
-        let state = &mut *lock(&self.consensus.contention.0);
+        let state = &mut *self.consensus.contention.0.lock();
         if let Some(queue) = state.queues.get_mut(&self.key) {
             queue.places -= 1;
             if queue.places == 0 {
@@ -125,7 +125,7 @@ struct SlotRequest(Arc<Consensus>);
 
 impl SlotRequest {
     fn new(consensus: &Arc<Consensus>) -> Option<Self> {
-        let mut state = lock(&consensus.contention.0);
+        let mut state = consensus.contention.0.lock();
         let has_room = state.requests < REQUESTS_MAX;
         state.requests += usize::from(has_room);
         has_room.then(|| Self(consensus.clone()))
@@ -134,14 +134,14 @@ impl SlotRequest {
 
 impl Drop for SlotRequest {
     fn drop(&mut self) {
-        lock(&self.0.contention.0).requests -= 1;
+        self.0.contention.0.lock().requests -= 1;
     }
 }
 
 impl Consensus {
     /// Notes that other peers write a register now.
     pub fn note_contended(&self, key: &RegisterKey) {
-        let (mut state, now) = (lock(&self.contention.0), self.ports.clock.now());
+        let (mut state, now) = (self.contention.0.lock(), self.ports.clock.now());
         if !state.contended.contains_key(key) && state.contended.len() >= REMEMBERED_MAX {
             state.contended.retain(|_, until| now < *until);
             if state.contended.len() >= REMEMBERED_MAX {
@@ -152,7 +152,7 @@ impl Consensus {
     }
 
     fn is_contended(&self, key: &RegisterKey) -> bool {
-        lock(&self.contention.0).contended.get(key).is_some_and(|until| self.ports.clock.now() < *until)
+        self.contention.0.lock().contended.get(key).is_some_and(|until| self.ports.clock.now() < *until)
     }
 
     /// A slot, if the register was contended lately. `None` if it was not, or if none
@@ -172,7 +172,7 @@ impl Consensus {
         slot.inspect_err(|error| {
             tracing::debug!(%error, %key, "no slot for a contended register");
             // The next operation need not wait in vain, too.
-            lock(&self.contention.0).contended.remove(key);
+            self.contention.0.lock().contended.remove(key);
         })
         .ok()
     }
@@ -223,7 +223,7 @@ impl Consensus {
         };
         let granted = granted.await;
         if let Err(Error::Timeout { .. } | Error::Unreachable { .. }) = granted {
-            let (mut state, now) = (lock(&self.contention.0), self.ports.clock.now());
+            let (mut state, now) = (self.contention.0.lock(), self.ports.clock.now());
             state.silent.retain(|_, until| now < *until);
             state.silent.insert(owner, now + SKIPPED_FOR);
         }
@@ -237,7 +237,7 @@ impl Consensus {
     }
 
     fn is_silent(&self, peer: PeerId) -> bool {
-        lock(&self.contention.0).silent.get(&peer).is_some_and(|until| self.ports.clock.now() < *until)
+        self.contention.0.lock().silent.get(&peer).is_some_and(|until| self.ports.clock.now() < *until)
     }
 
     /// The peer that owns the queue of a register. All peers that see the same members
@@ -307,7 +307,7 @@ mod tests {
         let consensus = Arc::new(Consensus::new(&Arc::new(Node::new(config, ports(network)))));
         let (key, other) = (RegisterKey::Object("b/k".parse().unwrap()), PeerId::from_bytes([1; 32]));
         let queues = || {
-            let state = lock(&consensus.contention.0);
+            let state = consensus.contention.0.lock();
             (state.queues.len(), state.places.len())
         };
         let first = QueuePlace::new(&consensus, &key, consensus.me).unwrap();

@@ -1,18 +1,18 @@
 //! Runs a proposal: sends what a [`Proposal`] decides, and reports the answers to it.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::channel::mpsc;
 use futures::future::{Either, select};
+use parking_lot::Mutex;
 use shoal_messages::{Request, Response};
 use shoal_register::{Action, Decision, Failure, IsBuiltOn, Outcome, Proposal};
 use shoal_types::{Ballot, Error, ErrorCode, LayoutId, PeerId, RegisterKey, Result};
 
 use crate::common::fault_injection::InjectedBug;
-use crate::common::lock;
 use crate::common::patience::Patience;
 use crate::common::timestamp::Timestamp;
 use crate::consensus::Consensus;
@@ -39,12 +39,12 @@ impl BallotHint {
 
     /// The ballot above which a proposal under that layout starts.
     fn above(&self, layout: LayoutId) -> Ballot {
-        let seen = lock(&self.0).filter(|(known, _)| *known == layout);
+        let seen = self.0.lock().filter(|(known, _)| *known == layout);
         seen.map_or(floor(layout), |(_, seen)| seen.max(floor(layout)))
     }
 
     fn note(&self, layout: LayoutId, seen: Ballot) {
-        let mut known = lock(&self.0);
+        let mut known = self.0.lock();
         let is_in_range = seen.counter.saturating_sub(floor(layout).counter) < Self::COUNTER_MAX;
         let is_later = known.is_none_or(|(of, known)| of != layout || known < seen);
         if is_in_range && is_later {

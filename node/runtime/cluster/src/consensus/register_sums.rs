@@ -5,13 +5,13 @@
 //! are already counted.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_register::merkle::{hash_of, leaf_of};
 use shoal_types::{Ballot, LayoutId, MerkleTree, PeerId, RegisterEntry, RegisterKey, RegisterKind, Result};
 
 use crate::common::cluster_map::ClusterMap;
-use crate::common::lock;
 use crate::common::merkle::MerkleTrees;
 use crate::consensus::Consensus;
 use crate::consensus::register_scan::{self, ScanPosition};
@@ -58,7 +58,7 @@ impl Consensus {
     pub async fn build_register_sums(&self, layout: &Arc<ClusterMap>) -> Result<bool> {
         let _one = self.sums.building.lock().await;
         let is_complete = |sums: &Sums| sums.is_ready(layout.id()) && sums.trees.has_all_partners();
-        if lock(&self.sums.state).as_ref().is_some_and(is_complete) {
+        if self.sums.state.lock().as_ref().is_some_and(is_complete) {
             return Ok(false);
         }
         self.sums.begin(self.me, layout);
@@ -79,7 +79,7 @@ impl Consensus {
 impl RegisterSums {
     /// Looks at the tree that is shared with a partner, if it is complete for this layout.
     pub fn with_tree<T>(&self, layout: LayoutId, partner: PeerId, look: impl FnOnce(&MerkleTree) -> T) -> Option<T> {
-        lock(&self.state).as_ref().filter(|sums| sums.is_ready(layout))?.trees.with(partner).map(look)
+        self.state.lock().as_ref().filter(|sums| sums.is_ready(layout))?.trees.with(partner).map(look)
     }
 
     /// Answers a partner with the sums of all branches, or of the leaves of one.
@@ -89,24 +89,24 @@ impl RegisterSums {
 
     /// Removes and returns the registers that have changed recently.
     pub fn take_recent(&self) -> BTreeSet<RegisterKey> {
-        lock(&self.state).as_mut().map(|sums| std::mem::take(&mut sums.recent)).unwrap_or_default()
+        self.state.lock().as_mut().map(|sums| std::mem::take(&mut sums.recent)).unwrap_or_default()
     }
 
     /// Gives back recent registers that may still differ.
     pub fn keep_recent(&self, keys: Vec<RegisterKey>) {
-        if let Some(sums) = &mut *lock(&self.state) {
+        if let Some(sums) = &mut *self.state.lock() {
             keys.into_iter().for_each(|key| sums.remember(key));
         }
     }
 
     /// Drops the trees, because they may not match the store.
     pub fn discard(&self) {
-        *lock(&self.state) = None;
+        *self.state.lock() = None;
     }
 
     /// Counts changes that are about to be written.
     pub(super) fn record(&self, changes: Vec<BallotChange>) {
-        let mut guard = lock(&self.state);
+        let mut guard = self.state.lock();
         if let Some(sums) = &mut *guard {
             changes.into_iter().for_each(|change| sums.record(change));
         }
@@ -116,12 +116,12 @@ impl RegisterSums {
     fn begin(&self, me: PeerId, layout: &Arc<ClusterMap>) {
         let scan = Some(FirstScan { counted_until: register_scan::FIRST, ahead: BTreeSet::new() });
         let trees = MerkleTrees::new(layout.id());
-        *lock(&self.state) = Some(Sums { me, layout: layout.clone(), trees, scan, recent: BTreeSet::new() });
+        *self.state.lock() = Some(Sums { me, layout: layout.clone(), trees, scan, recent: BTreeSet::new() });
     }
 
     /// Counts the next page of the first scan. Returns `false` if the trees have been discarded.
     fn count_page(&self, page: &[RegisterEntry], next: Option<ScanPosition>) -> bool {
-        let Some(sums) = &mut *lock(&self.state) else { return false };
+        let Some(sums) = &mut *self.state.lock() else { return false };
         let Some(FirstScan { ahead, .. }) = sums.scan.take() else { return false };
         for entry in page.iter().filter(|entry| !ahead.contains(&identity_of(&entry.key))) {
             sums.replace(&entry.key, Ballot::ZERO, entry.accepted);

@@ -7,17 +7,18 @@ mod recovered_copy;
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::{FutureExt, join_all, select, select_ok};
+use parking_lot::Mutex;
 use shoal_types::{Error, Layout, PeerId, Result};
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use super::Consensus;
 use super::witness_note::WitnessNote;
+use crate::common::ServiceFuture;
 use crate::common::background::record_round;
-use crate::common::{ServiceFuture, lock};
 
 /// The witnesses of a member: so many that follow it in the order of ids.
 const WITNESSES: usize = 6;
@@ -76,7 +77,7 @@ impl Consensus {
     /// Those of the store, and a refusal if this directory was found to have forgotten.
     pub async fn load_witnesses(&self, is_member: bool) -> Result<()> {
         let (store, me) = (self.ports.store.clone(), self.me);
-        *lock(&self.witnesses.note) = self.blocking(move || WitnessNote::load(&*store, me, is_member)).await?;
+        *self.witnesses.note.lock() = self.blocking(move || WitnessNote::load(&*store, me, is_member)).await?;
         Ok(())
     }
 
@@ -143,12 +144,12 @@ impl Consensus {
         let state = &self.witnesses;
         // A start counts once it is confirmed: from then on a copy of the stopped peer is outdated.
         let is_new =
-            || state.is_confirmed.load(Relaxed) && lock(&state.note).history.last().is_none_or(|it| it.run != run);
+            || state.is_confirmed.load(Relaxed) && state.note.lock().history.last().is_none_or(|it| it.run != run);
         let advances = state.has_promised.swap(false, Relaxed) || is_new();
         if !state.has_seen.swap(false, Relaxed) && !advances {
             return false;
         }
-        let (mut note, store) = (lock(&state.note).clone(), self.ports.store.clone());
+        let (mut note, store) = (state.note.lock().clone(), self.ports.store.clone());
         if advances {
             note.history.advance(run);
         }
@@ -157,7 +158,7 @@ impl Consensus {
             false => note.write(&*store).map(|()| Some(note.history)),
         };
         match record_round(self.blocking(write).await) {
-            Ok(Some(history)) => lock(&state.note).history = history,
+            Ok(Some(history)) => state.note.lock().history = history,
             Ok(None) => tracing::debug!("the disk has no room for the marks of promises"),
             Err(error) => tracing::debug!(%error, "could not store the marks of promises"),
         }
@@ -173,7 +174,7 @@ impl Consensus {
 
     /// The peers that have to be sent the last mark.
     fn peers_behind(&self, witnesses: &[PeerId]) -> BTreeSet<PeerId> {
-        let last = lock(&self.witnesses.note).history.last();
+        let last = self.witnesses.note.lock().history.last();
         last.map(|last| self.witnesses.peers_without(last, witnesses)).unwrap_or_default()
     }
 

@@ -18,7 +18,6 @@ use shoal_types::{Error, Layout, LayoutId, MeshId, PeerId, RecoveryRecord, Regis
 use crate::common::disks::DiskCall;
 use crate::common::fault_injection::InjectedBug;
 use crate::common::fault_injection::InjectedMemberBug;
-use crate::common::lock;
 use crate::consensus::acceptor::AcceptorMsg;
 use crate::consensus::fence::Fence;
 use crate::consensus::proposer::{Acceptors, ProposalOptions, ProposalStart};
@@ -455,7 +454,7 @@ impl LayoutState {
 
     fn not_changed(&mut self, why: Error) {
         let layout = self.layout.as_ref().map(|layout| layout.id());
-        *lock(&self.layouts.transition_error) = layout.map(|layout| (layout, why.clone()));
+        *self.layouts.transition_error.lock() = layout.map(|layout| (layout, why.clone()));
         let told = why.to_string();
         match self.backoff.note(self.ticks, why) {
             true => tracing::info!(why = told, "the layout was not changed"),

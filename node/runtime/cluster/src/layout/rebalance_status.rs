@@ -1,10 +1,7 @@
 //! Whether this peer has sent its data to the owners under a layout.
 
-use std::sync::Mutex;
-
+use parking_lot::Mutex;
 use shoal_types::{Error, LayoutId, PeerId, Result};
-
-use crate::common::lock;
 
 /// Written by `repair` after each round. A joint layout ends, and a peer that
 /// leaves goes, only when this shows that the data has been handed over.
@@ -23,18 +20,18 @@ struct RebalanceState {
 impl RebalanceStatus {
     /// A full round under that layout has succeeded, without the `missed` members.
     pub fn complete(&self, layout: LayoutId, missed: Vec<PeerId>) {
-        lock(&self.0).completed = Some((layout, missed));
+        self.0.lock().completed = Some((layout, missed));
     }
 
     /// Sets which disk kept the last round from its end, and how, if one did.
     pub fn set_disk_error(&self, error: Option<(LayoutId, Error)>) {
-        lock(&self.0).disk_error = error;
+        self.0.lock().disk_error = error;
     }
 
     /// The members that received nothing in the last full round under that
     /// layout. `None` until one has succeeded.
     pub(crate) fn missed(&self, layout: LayoutId) -> Option<Vec<PeerId>> {
-        lock(&self.0).completed.clone().filter(|(done, _)| *done == layout).map(|(_, missed)| missed)
+        self.0.lock().completed.clone().filter(|(done, _)| *done == layout).map(|(_, missed)| missed)
     }
 
     /// The same, for a member that asks.
@@ -46,7 +43,7 @@ impl RebalanceStatus {
         if let Some(missed) = self.missed(layout) {
             return Ok(Some(missed));
         }
-        match lock(&self.0).disk_error.clone().filter(|(of, _)| *of == layout) {
+        match self.0.lock().disk_error.clone().filter(|(of, _)| *of == layout) {
             Some((_, error)) => Err(error),
             None => Ok(None),
         }

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use shoal_messages::{Request, Response};
 use shoal_types::{Layout, PeerId};
 
-use crate::common::lock;
 use crate::common::node::Node;
 use crate::common::unreachable::find_unreachable;
 
@@ -68,7 +67,7 @@ impl Node {
         let in_force = self.layout().filter(|in_force| std::ptr::eq(&**in_force.layout(), layout));
         self.members.look(|table| {
             let mut peers = match &in_force {
-                Some(in_force) => lock(&self.unreachable).update(in_force.layout(), table).clone(),
+                Some(in_force) => self.unreachable.lock().update(in_force.layout(), table).clone(),
                 None => find_unreachable(layout, table),
             };
             peers.remove(&self.me);

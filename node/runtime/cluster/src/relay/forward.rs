@@ -14,7 +14,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::Relays;
 use crate::common::config::Bounds;
 use crate::common::gauge::Gauge;
-use crate::common::lock;
 use crate::common::rpc::send_error;
 
 /// Forwarded flows of each of the two kinds. A transport takes twice as many.
@@ -65,9 +64,9 @@ impl Relays {
 
     pub(super) fn note_user(&self, from: PeerId, to: PeerId, is_used: bool) {
         if !is_used {
-            lock(&self.users).remove(from, to);
-        } else if self.can_forward_or_tell(from, to) && lock(&self.routes).can_forward(from) {
-            lock(&self.users).add(from, to, self.clock.now());
+            self.users.lock().remove(from, to);
+        } else if self.can_forward_or_tell(from, to) && self.routes.lock().can_forward(from) {
+            self.users.lock().add(from, to, self.clock.now());
         }
     }
 
@@ -117,14 +116,14 @@ impl Relays {
     }
 
     fn readdress(&self, from: PeerId, to: PeerId, content: &[u8]) -> Result<Bytes> {
-        match lock(&self.routes).can_forward(to) {
+        match self.routes.lock().can_forward(to) {
             true => Envelope::Deliver { from }.wrap(content),
             false => Err(Error::Unreachable { peer: to, why: "its relay has no link to it".into() }),
         }
     }
 
     fn can_forward_or_tell(&self, from: PeerId, to: PeerId) -> bool {
-        let can_forward = lock(&self.routes).can_forward(to);
+        let can_forward = self.routes.lock().can_forward(to);
         if !can_forward {
             self.gossip_in(from, &Envelope::Lost { peer: to }, &[]);
         }

@@ -6,7 +6,6 @@ use shoal_relay::Envelope;
 use shoal_types::{PeerId, wire};
 
 use super::Relays;
-use crate::common::lock;
 
 impl Relays {
     /// Returns the event as the services are to see it, unless it was for the relay or concerns a link.
@@ -15,7 +14,7 @@ impl Relays {
             Inbound::Up { peer, info } => self.change(|routes, _| routes.link_up(peer, info)),
             Inbound::Down { peer } => {
                 self.change(|routes, now| routes.link_down(peer, now));
-                let users = lock(&self.users).link_down(peer);
+                let users = self.users.lock().link_down(peer);
                 users.into_iter().for_each(|user| self.gossip_in(user, &Envelope::Lost { peer }, &[]));
             }
             Inbound::Gossip { from: sender, frame } => match Envelope::open(&frame) {

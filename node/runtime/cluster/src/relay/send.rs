@@ -13,7 +13,6 @@ use shoal_types::{Error, PeerId, PeerInfo, Result, Secrets, wire};
 use tokio::sync::Semaphore;
 
 use super::Relays;
-use crate::common::lock;
 use crate::common::rpc::first_frame;
 
 /// How long opening a flow may take over two links.
@@ -37,7 +36,7 @@ impl Transport for Relays {
             let (relays, request) = (&relays, &request);
             let relayed = |relay| async move {
                 let new = || Arc::new(Semaphore::new(CALLS_PER_PEER));
-                let room = lock(&relays.call_rooms).entry(to).or_insert_with(new).clone();
+                let room = relays.call_rooms.lock().entry(to).or_insert_with(new).clone();
                 let _place = room.acquire().await;
                 relays.call_through(relay, to, request, limit).await
             };
@@ -60,7 +59,7 @@ impl Transport for Relays {
     }
 
     fn present(&self, info: PeerInfo) {
-        lock(&self.info).clone_from(&info);
+        self.info.lock().clone_from(&info);
         self.direct.present(info);
     }
 
@@ -126,7 +125,7 @@ impl Relays {
     }
 
     fn way_to(&self, peer: PeerId) -> Way {
-        lock(&self.routes).send(peer, || self.clock.now())
+        self.routes.lock().send(peer, || self.clock.now())
     }
 
     fn unless_direct(&self, peer: PeerId) -> Option<Arc<Self>> {

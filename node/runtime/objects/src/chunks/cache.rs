@@ -1,7 +1,6 @@
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::{ChunkId, HashedChunk};
 
 /// Verified chunks of other peers, the least recently used dropped first, so
@@ -26,11 +25,11 @@ impl ChunkCache {
 
     /// Bytes that it holds now.
     pub(crate) fn bytes(&self) -> usize {
-        usize::try_from(lock(&self.inner).bytes).unwrap_or(usize::MAX)
+        usize::try_from(self.inner.lock().bytes).unwrap_or(usize::MAX)
     }
 
     pub(crate) fn get(&self, chunk: ChunkId) -> Option<HashedChunk> {
-        let inner = &mut *lock(&self.inner);
+        let inner = &mut *self.inner.lock();
         let (turn, whole) = inner.chunks.get_mut(&chunk)?;
         inner.turns.remove(turn);
         inner.turn += 1;
@@ -40,7 +39,7 @@ impl ChunkCache {
     }
 
     pub(crate) fn put(&self, whole: HashedChunk) {
-        let inner = &mut *lock(&self.inner);
+        let inner = &mut *self.inner.lock();
         let (chunk, bytes) = (whole.id(), whole.bytes().len() as u64);
         if bytes > self.bytes_max || inner.chunks.contains_key(&chunk) {
             return;
@@ -78,6 +77,6 @@ mod tests {
         assert!(cache.get(chunk(1).id()).is_none());
         assert!(cache.get(chunk(0).id()).is_some());
         assert!(cache.get(chunk(2).id()).is_some());
-        assert!(lock(&cache.inner).bytes <= 100);
+        assert!(cache.inner.lock().bytes <= 100);
     }
 }

@@ -7,10 +7,9 @@
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use shoal_cluster::common::lock;
+use parking_lot::{Mutex, MutexGuard};
 use shoal_types::PeerId;
 
 /// The peers that do not acknowledge copies in time, and when each may be probed next.
@@ -31,7 +30,7 @@ impl CircuitBreaker {
 
     /// A peer has synced a copy.
     pub(super) fn close(&self, peer: PeerId) {
-        lock(&self.0).remove(&peer);
+        self.0.lock().remove(&peer);
     }
 
     /// Whether a copy may probe an unresponsive peer now. If so, no other may for a while.
@@ -48,7 +47,7 @@ impl CircuitBreaker {
     }
 
     fn state(&self, now: Duration) -> MutexGuard<'_, BTreeMap<PeerId, Duration>> {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         state.retain(|_, due| now < *due + Self::REMEMBERED);
         state
     }

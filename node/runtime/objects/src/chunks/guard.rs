@@ -5,13 +5,13 @@
 //! through the marks here, and so does every request that counts on a copy.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use shoal_cluster::common::background::catch_blocking_panic;
 use shoal_cluster::common::disks::DiskCall;
-use shoal_cluster::common::lock;
 use shoal_ports::Store;
 use shoal_types::{ChunkId, Error, HashedChunk, ReplicationFactor, Result};
 use tokio::sync::OwnedSemaphorePermit;
@@ -51,7 +51,7 @@ pub(crate) struct UseWatch<'a>(&'a ChunkGuard);
 impl UseWatch<'_> {
     /// Starts to delete those of `chunks` that nobody has used since the watch began, and returns them.
     pub(crate) fn start_deletion(&self, mut chunks: Vec<ChunkId>) -> Vec<ChunkId> {
-        let state = &mut *lock(&self.0.0);
+        let state = &mut *self.0.0.lock();
         let is_unused = |chunk: &ChunkId| state.used.as_ref().is_some_and(|used| !used.contains(chunk));
         chunks.retain(|chunk| is_unused(chunk) && !state.coming.contains_key(chunk) && !state.going.contains(chunk));
         for chunk in &chunks {
@@ -64,7 +64,7 @@ impl UseWatch<'_> {
 
 impl Drop for UseWatch<'_> {
     fn drop(&mut self) {
-        lock(&self.0.0).used = None;
+        self.0.0.lock().used = None;
     }
 }
 
@@ -79,20 +79,20 @@ struct UnreferencedChunk {
 
 impl ChunkGuard {
     pub(crate) fn watch_uses(&self) -> UseWatch<'_> {
-        lock(&self.0).used = Some(BTreeSet::new());
+        self.0.lock().used = Some(BTreeSet::new());
         UseWatch(self)
     }
 
     /// Whether others can count on the copy here, if there is one.
     pub(crate) fn is_kept(&self, chunk: ChunkId) -> bool {
-        let state = lock(&self.0);
+        let state = self.0.lock();
         !state.doubtful.contains(&chunk) && !state.going.contains(&chunk)
     }
 
     /// Marks a chunk that is being written. `false` while the old copy is being
     /// deleted: try again later.
     fn begin(&self, chunk: ChunkId) -> bool {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         let is_free = !state.going.contains(&chunk);
         if is_free {
             *state.coming.entry(chunk).or_default() += 1;
@@ -104,7 +104,7 @@ impl ChunkGuard {
     /// An upload is about to list a chunk. Returns whether the copy here, if any, will
     /// be kept for it.
     pub(crate) fn claim(&self, chunk: ChunkId) -> bool {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         state.note_use(chunk);
         !state.doubtful.contains(&chunk) && !state.going.contains(&chunk)
     }
@@ -112,17 +112,17 @@ impl ChunkGuard {
     /// Whether a chunk is unreferenced for certain. One round is not enough: a chunk
     /// that was just put is listed a moment later.
     pub(crate) fn is_unreferenced(&self, chunk: ChunkId) -> bool {
-        lock(&self.0).unreferenced.get(&chunk).is_some_and(|mark| mark.is_certain)
+        self.0.lock().unreferenced.get(&chunk).is_some_and(|mark| mark.is_certain)
     }
 
     /// Whether a chunk was found unreferenced, be it once.
     pub(crate) fn is_unlisted(&self, chunk: ChunkId) -> bool {
-        lock(&self.0).unreferenced.contains_key(&chunk)
+        self.0.lock().unreferenced.contains_key(&chunk)
     }
 
     /// These chunks are referenced.
     pub(crate) fn referenced(&self, chunks: &[ChunkId]) {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         for chunk in chunks {
             state.unreferenced.remove(chunk);
         }
@@ -138,7 +138,7 @@ impl ChunkGuard {
         now: Duration,
         grace: Duration,
     ) -> Vec<ChunkId> {
-        let state = &mut *lock(&self.0);
+        let state = &mut *self.0.lock();
         chunks.retain(|chunk| {
             let mark = state.unreferenced.entry(*chunk).or_insert(UnreferencedChunk { since: now, is_certain: false });
             // Leases from before are over after half a grace period, and the answers of
@@ -155,7 +155,7 @@ impl ChunkGuard {
 
     /// A write has ended, successful or not. The chunk is wanted again.
     fn end(&self, chunk: ChunkId) {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         state.doubtful.remove(&chunk);
         if let Some(count) = state.coming.get_mut(&chunk) {
             *count -= 1;
@@ -166,17 +166,17 @@ impl ChunkGuard {
     }
 
     pub(crate) fn mark_for_deletion(&self, chunks: impl IntoIterator<Item = ChunkId>) {
-        lock(&self.0).doubtful.extend(chunks);
+        self.0.lock().doubtful.extend(chunks);
     }
 
     pub(crate) fn unmark_all(&self) {
-        lock(&self.0).doubtful.clear();
+        self.0.lock().doubtful.clear();
     }
 
     /// Starts to delete those of `chunks` that nobody has asked for since they were
     /// marked, and returns them.
     pub(crate) fn start_deletion(&self, mut chunks: Vec<ChunkId>) -> Vec<ChunkId> {
-        let state = &mut *lock(&self.0);
+        let state = &mut *self.0.lock();
         chunks.retain(|chunk| {
             state.doubtful.remove(chunk) && !state.coming.contains_key(chunk) && !state.going.contains(chunk)
         });
@@ -189,7 +189,7 @@ impl ChunkGuard {
 
     /// The deletion of these chunks is done or cancelled.
     pub(crate) fn finish_deletion(&self, chunks: &[ChunkId]) {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         for chunk in chunks {
             state.going.remove(chunk);
         }

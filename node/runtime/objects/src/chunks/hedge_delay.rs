@@ -1,7 +1,6 @@
-use std::sync::Mutex;
 use std::time::Duration;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 
 /// How long to wait for one holder of a chunk before another one is asked too.
 ///
@@ -32,12 +31,12 @@ impl HedgeDelay {
 
     /// How long to wait before another is asked.
     pub(crate) fn limit(&self) -> Duration {
-        (*lock(&self.0) * Self::TIMES).clamp(Self::MIN, Self::MAX)
+        (*self.0.lock() * Self::TIMES).clamp(Self::MIN, Self::MAX)
     }
 
     /// A holder began to answer after `took`.
     pub(crate) fn note(&self, took: Duration) {
-        let lately = &mut *lock(&self.0);
+        let lately = &mut *self.0.lock();
         *lately = (*lately * (Self::SMOOTHING - 1) + took.min(Self::MAX)) / Self::SMOOTHING;
     }
 }

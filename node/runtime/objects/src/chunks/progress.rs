@@ -1,12 +1,12 @@
 //! Time limits that end a stalled transfer, and spare a slow one.
 
 use std::pin::pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, Either, FutureExt, select};
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_cluster::common::node::Node;
 use shoal_ports::FlowReader;
 use shoal_types::{Error, Result};
@@ -22,11 +22,11 @@ pub(super) struct SendProgress(Mutex<Duration>);
 
 impl SendProgress {
     pub(super) fn last(&self) -> Duration {
-        *lock(&self.0)
+        *self.0.lock()
     }
 
     pub(super) fn note(&self, now: Duration) {
-        *lock(&self.0) = now;
+        *self.0.lock() = now;
     }
 }
 

@@ -1,7 +1,6 @@
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::ChunkId;
 
 /// Counts range reads of remote chunks. A client that reads many
@@ -19,7 +18,7 @@ impl RangeReads {
 
     /// Counts a read; returns whether to fetch only the range.
     pub(crate) fn fetch_range_only(&self, chunk: ChunkId) -> bool {
-        let counts = &mut *lock(&self.0);
+        let counts = &mut *self.0.lock();
         if counts.len() >= Self::CHUNKS_MAX && !counts.contains_key(&chunk) {
             counts.clear();
         }
@@ -45,6 +44,6 @@ mod tests {
         for n in 0..RangeReads::CHUNKS_MAX * 2 {
             ranges.fetch_range_only(ChunkId::of(&n.to_le_bytes()));
         }
-        assert!(lock(&ranges.0).len() <= RangeReads::CHUNKS_MAX);
+        assert!(ranges.0.lock().len() <= RangeReads::CHUNKS_MAX);
     }
 }

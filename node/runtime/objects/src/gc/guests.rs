@@ -4,12 +4,11 @@
 //! still list what it wrote, until its lease ends. See `docs/design/gc.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_cluster::common::lock;
 use shoal_cluster::common::member_table::MemberEntry;
 use shoal_types::PeerId;
 
@@ -39,7 +38,7 @@ impl Gc {
     pub fn note_writer(&self, peer: PeerId) {
         let is_member = self.layout().is_some_and(|layout| layout.involves(peer));
         if !is_member && self.members.look(|table| table.entries.get(&peer).is_none_or(may_be_guest)) {
-            let (now, mut writes) = (self.ports.clock.now(), lock(&self.guest_writes.0));
+            let (now, mut writes) = (self.ports.clock.now(), self.guest_writes.0.lock());
             if writes.insert(peer, now).is_none() {
                 writes.retain(|_, at| now < *at + GUEST_GRACE);
             }
@@ -66,7 +65,7 @@ impl Gc {
     /// How long it takes until no guest that has not `answered` can list a chunk that it wrote here so far.
     pub(super) fn guest_leases_end_in(&self, layout: &ClusterMap, answered: &BTreeSet<PeerId>) -> Duration {
         let is_silent = |peer: &PeerId| !answered.contains(peer) && !layout.involves(*peer);
-        let last_write = lock(&self.guest_writes.0).iter().filter(|(peer, _)| is_silent(peer)).map(|(_, at)| *at).max();
+        let last_write = self.guest_writes.0.lock().iter().filter(|(peer, _)| is_silent(peer)).map(|(_, at)| *at).max();
         // Writes before this peer's start were not noted.
         let is_any_silent =
             self.members.look(|table| table.entries.iter().any(|(peer, entry)| is_silent(peer) && may_be_guest(entry)));

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::ChunkId;
 
 /// Chunks in use, and by how many.
@@ -20,7 +20,7 @@ pub struct Hold {
 impl ChunkHolds {
     /// Counts as a use of the chunks until the result is dropped.
     pub fn hold(&self, chunks: Vec<ChunkId>) -> Hold {
-        let mut holds = lock(&self.0);
+        let mut holds = self.0.lock();
         for chunk in &chunks {
             *holds.entry(*chunk).or_default() += 1;
         }
@@ -30,13 +30,13 @@ impl ChunkHolds {
     /// The chunks in use in the order of their ids, after `after`, at most `limit`.
     pub(crate) fn page(&self, after: Option<ChunkId>, limit: usize) -> Vec<ChunkId> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        lock(&self.0).range((from, Bound::Unbounded)).map(|(chunk, _)| *chunk).take(limit).collect()
+        self.0.lock().range((from, Bound::Unbounded)).map(|(chunk, _)| *chunk).take(limit).collect()
     }
 }
 
 impl Drop for Hold {
     fn drop(&mut self) {
-        let mut holds = lock(&self.holds.0);
+        let mut holds = self.holds.0.lock();
         for chunk in &self.chunks {
             if let Some(count) = holds.get_mut(chunk) {
                 *count -= 1;

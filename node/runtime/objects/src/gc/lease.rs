@@ -1,15 +1,16 @@
 //! Leases: an upload keeps its chunks until a manifest lists them, however long it takes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::durability::Durability;
 use shoal_cluster::common::fault_injection::InjectedBug;
 use shoal_cluster::common::node::Node;
+use shoal_cluster::common::rpc;
 use shoal_cluster::common::timestamp::Timestamp;
-use shoal_cluster::common::{lock, rpc};
 use shoal_messages::{Request, Response};
 use shoal_ports::TaskHandle;
 use shoal_types::{ChunkId, Error, ErrorClass, LayoutId, PeerId, ReplicationFactor, Result};
@@ -109,7 +110,7 @@ impl LeaseRenewer {
         let task = gc.spawn("lease of an upload", async move {
             loop {
                 renewing.ports.clock.sleep(renewing.config.timing.grace / 4).await;
-                let written = lock(&written).clone();
+                let written = written.lock().clone();
                 if let Err(error) = renewing.claim(&written, durability).await {
                     tracing::info!(%error, "could not renew the lease of an upload");
                 }
@@ -128,17 +129,17 @@ impl Drop for LeaseRenewer {
 impl Gc {
     /// Adds chunks to a lease. Call it before they are written or claimed.
     pub(crate) fn add_to_lease(&self, lease: &Lease, chunks: Vec<ChunkId>) {
-        lock(&lease.holds).push(self.leased.holds.hold(chunks));
+        lease.holds.lock().push(self.leased.holds.hold(chunks));
     }
 
     /// Runs the `write` of a name that lists the chunks of `leases`. If it is dropped or its outcome is unknown, an
     /// acceptor may get it later: the chunks then stay leased for half a grace period.
     pub(crate) async fn list_leased<T>(&self, leases: &[Lease], write: impl Future<Output = Result<T>>) -> Result<T> {
         let holds: Vec<LeaseHolds> =
-            leases.iter().map(|lease| lease.holds.clone()).filter(|holds| !lock(holds).is_empty()).collect();
+            leases.iter().map(|lease| lease.holds.clone()).filter(|holds| !holds.lock().is_empty()).collect();
         let number = (!holds.is_empty()).then(|| {
             let now = self.ports.clock.now();
-            let mut in_doubt = lock(&self.leased.in_doubt);
+            let mut in_doubt = self.leased.in_doubt.lock();
             let number = in_doubt.next;
             in_doubt.next += 1;
             in_doubt.writes.insert(number, (now, holds));
@@ -153,7 +154,7 @@ impl Gc {
         };
         let is_settled = written.as_ref().err().is_none_or(is_refusal);
         if let Some(number) = number.filter(|_| is_settled) {
-            lock(&self.leased.in_doubt).writes.remove(&number);
+            self.leased.in_doubt.lock().writes.remove(&number);
         }
         written
     }
@@ -161,7 +162,7 @@ impl Gc {
     /// The leased chunks in the order of their ids, after `after`, at most `limit`.
     pub(super) fn leased_page(&self, after: Option<ChunkId>, limit: usize) -> Vec<ChunkId> {
         let (now, grace) = (self.ports.clock.now(), self.config.timing.grace);
-        lock(&self.leased.in_doubt).writes.retain(|_, (began, _)| now < *began + grace / 2);
+        self.leased.in_doubt.lock().writes.retain(|_, (began, _)| now < *began + grace / 2);
         self.leased.holds.page(after, limit)
     }
 

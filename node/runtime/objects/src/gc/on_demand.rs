@@ -11,14 +11,15 @@
 //! to be listed is found by step 1, 2 or 3. See `docs/design/gc.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::channel::oneshot;
 use futures::future::{join_all, select};
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_cluster::common::{ServiceFuture, lock, rpc};
+use shoal_cluster::common::{ServiceFuture, rpc};
 use shoal_messages::{FlowHeader, ReferencesFrom, Request, Response};
 use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{ChunkId, DiskState, Error, Garbage, PeerId, Result, wire};
@@ -93,7 +94,7 @@ impl Gc {
     /// Starts a collection because the disk here fills, unless there was one a moment ago.
     pub fn relieve_disk(self: &Arc<Self>) {
         let now = self.ports.clock.now();
-        if now < lock(&self.collections.next).0 || self.require_everyone().is_err() {
+        if now < self.collections.next.lock().0 || self.require_everyone().is_err() {
             return;
         }
         let Ok(relieving) = self.collections.relieving.clone().try_lock_owned() else { return };
@@ -110,7 +111,7 @@ impl Gc {
     /// What a collection would delete here, by a recent count. `None` if that cannot be told now.
     pub async fn garbage_here(self: &Arc<Self>) -> Option<Garbage> {
         let began = self.ports.clock.now();
-        let is_old = lock(&self.collections.count).1 <= began;
+        let is_old = self.collections.count.lock().1 <= began;
         if is_old && let Ok(counting) = self.collections.counting.clone().try_lock_owned() {
             let (gc, (done, counted)) = (self.clone(), oneshot::channel::<()>());
             self.spawn("count garbage", async move {
@@ -120,11 +121,11 @@ impl Gc {
                 let age = now.saturating_sub(began + COUNT_QUICK) * COUNT_AGE_FACTOR;
                 // A count that has failed has mostly waited for a member.
                 let age = if garbage.is_some() { age } else { age.min(PAUSE_MAX) };
-                *lock(&gc.collections.count) = (garbage, now + age);
+                *gc.collections.count.lock() = (garbage, now + age);
             });
             select(counted, self.ports.clock.sleep(COUNT_WAIT)).await;
         }
-        lock(&self.collections.count).0
+        self.collections.count.lock().0
     }
 
     /// Collects on behalf of another peer.
@@ -169,8 +170,8 @@ impl Gc {
             let was_full = self.blocking(move || Ok(is_full(&store.disk()))).await?;
             let (garbage, searched) = self.sweep().await?;
             let now = self.ports.clock.now();
-            *lock(&self.collections.count) = (None, now);
-            let mut next = lock(&self.collections.next);
+            *self.collections.count.lock() = (None, now);
+            let mut next = self.collections.next.lock();
             *next = if garbage.chunks > 0 {
                 tracing::info!(count = garbage.chunks, bytes = garbage.bytes, "deleted unreferenced chunks");
                 let work = if was_full { Duration::ZERO } else { searched.saturating_sub(began + 2 * SETTLE) };

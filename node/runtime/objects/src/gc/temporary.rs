@@ -4,14 +4,14 @@
 //! absent peers, whose holds become leases. See `docs/design/handles.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::durability::Durability;
-use shoal_cluster::common::{ServiceFuture, lock, rpc};
+use shoal_cluster::common::{ServiceFuture, rpc};
 use shoal_messages::{ReferencesFrom, Request, Response};
 use shoal_types::{ChunkId, ChunkRef, HashedChunk, Health, LayoutId, PeerId, Result};
 
@@ -137,7 +137,7 @@ impl Gc {
             let seen = list.version();
             if list.look(BTreeMap::is_empty) {
                 list.after(seen).await;
-                lock(&self.holders.0).live = self.live_peers();
+                self.holders.0.lock().live = self.live_peers();
             }
             clock.sleep(PAUSE).await;
             match self.collect_temporary(Round::Periodic).await {
@@ -232,7 +232,7 @@ impl Gc {
         let has_left = |peer: &PeerId| {
             self.members.look(|table| table.entries.get(peer).is_some_and(|entry| entry.health == Health::Leaving))
         };
-        let presence = &mut *lock(&self.holders.0);
+        let presence = &mut *self.holders.0.lock();
         presence.missed.extend(presence.live.difference(&live).map(|peer| (*peer, now)));
         presence.missed.retain(|peer, since| !live.contains(peer) && !has_left(peer) && now < *since + LEASE);
         presence.live = live.clone();
@@ -248,7 +248,7 @@ impl Gc {
         if absent * 2 > fewest {
             // This peer may be the one that is cut off, so no lease runs out.
             let now = self.ports.clock.now();
-            lock(&self.holders.0).missed.values_mut().for_each(|since| *since = now);
+            self.holders.0.lock().missed.values_mut().for_each(|since| *since = now);
             return Err(self.not_ready("too many members are unreachable"));
         }
         Ok(())

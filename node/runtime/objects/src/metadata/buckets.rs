@@ -1,13 +1,12 @@
 //! The settings of buckets: a record for each bucket that has its own.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::durability::Durability;
-use shoal_cluster::common::lock;
 use shoal_cluster::common::timestamp::Timestamp;
 use shoal_cluster::consensus::proposer::ProposalStart;
 use shoal_register::{Decision, Ending};
@@ -59,11 +58,11 @@ pub(crate) struct BucketCache(Mutex<BTreeMap<BucketName, CachedSettings>>);
 
 impl BucketCache {
     fn find(&self, bucket: &BucketName, now: Timestamp) -> Option<CachedSettings> {
-        lock(&self.0).get(bucket).filter(|believed| !believed.is_over_at(now)).copied()
+        self.0.lock().get(bucket).filter(|believed| !believed.is_over_at(now)).copied()
     }
 
     fn remember(&self, bucket: &BucketName, believed: CachedSettings) {
-        let mut known = lock(&self.0);
+        let mut known = self.0.lock();
         if known.len() >= REMEMBERED_MAX {
             known.retain(|_, earlier| !earlier.is_over_at(believed.since));
         }
@@ -176,9 +175,9 @@ mod tests {
         for n in 0..REMEMBERED_MAX + 10 {
             buckets.remember(&name(n), kept(20));
         }
-        assert_eq!(lock(&buckets.0).len(), REMEMBERED_MAX);
+        assert_eq!(buckets.0.lock().len(), REMEMBERED_MAX);
         assert_eq!(buckets.find(&name(REMEMBERED_MAX + 5), at(20)), None);
         buckets.remember(&name(REMEMBERED_MAX + 5), kept(30));
-        assert_eq!(lock(&buckets.0).len(), 1, "what is old makes room");
+        assert_eq!(buckets.0.lock().len(), 1, "what is old makes room");
     }
 }

@@ -1,8 +1,8 @@
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::{Error, ObjectName, PeerId, Result};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
@@ -47,7 +47,7 @@ impl KeyLocks {
     /// Locks a name for an operation of `peer`.
     pub(crate) async fn of<'a>(&'a self, name: &'a ObjectName, peer: PeerId) -> Result<KeyGuard<'a>> {
         let (user, before, key_lock) = {
-            let mut all = lock(&self.0);
+            let mut all = self.0.lock();
             let key_lock = all.entry(name.clone()).or_default();
             if key_lock.users >= USERS_MAX {
                 return Err(Error::Busy { peer, retry_after_ms: 100 });
@@ -57,7 +57,7 @@ impl KeyLocks {
             (KeyLockUser { locks: self, name }, key_lock.arrivals - 1, key_lock.lock.clone())
         };
         let read = key_lock.lock_owned().await;
-        let arrivals = lock(&self.0).get(name).map_or(0, |key_lock| key_lock.arrivals);
+        let arrivals = self.0.lock().get(name).map_or(0, |key_lock| key_lock.arrivals);
         Ok(KeyGuard { read, before, arrivals, _user: user })
     }
 }
@@ -76,7 +76,7 @@ impl KeyGuard<'_> {
 
 impl Drop for KeyLockUser<'_> {
     fn drop(&mut self) {
-        let mut all = lock(&self.locks.0);
+        let mut all = self.locks.0.lock();
         if let Some(key_lock) = all.get_mut(self.name) {
             key_lock.users -= 1;
             if key_lock.users == 0 {
@@ -102,7 +102,7 @@ mod tests {
         assert!((&mut waiting).now_or_never().is_none());
         drop(held);
         drop(waiting.now_or_never().unwrap().unwrap());
-        assert!(lock(&locks.0).is_empty());
+        assert!(locks.0.lock().is_empty());
     }
 
     #[test]

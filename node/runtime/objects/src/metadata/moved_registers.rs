@@ -1,10 +1,8 @@
 //! Hands registers over to their new acceptors while the layout is joint.
 
-use std::sync::Mutex;
-
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_cluster::common::lock;
 use shoal_cluster::consensus::register_scan::{self, ScanPosition};
 use shoal_types::{LayoutId, RegisterKey, Result};
 
@@ -21,14 +19,14 @@ pub(super) struct HandoverCursor(Mutex<Option<(LayoutId, Option<ScanPosition>)>>
 
 impl HandoverCursor {
     fn position(&self, layout: LayoutId) -> Option<ScanPosition> {
-        match &*lock(&self.0) {
+        match &*self.0.lock() {
             Some((known, position)) if *known == layout => position.clone(),
             Some(_) | None => Some(register_scan::FIRST),
         }
     }
 
     fn advance(&self, layout: LayoutId, position: Option<ScanPosition>) {
-        *lock(&self.0) = Some((layout, position));
+        *self.0.lock() = Some((layout, position));
     }
 }
 

@@ -19,13 +19,13 @@
 mod ages;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::fault_injection::InjectedBug;
-use shoal_cluster::common::lock;
 use shoal_cluster::consensus::register_scan;
 use shoal_cluster::layout::stability;
 use shoal_messages::{Request, Response};
@@ -52,7 +52,7 @@ pub struct CleanupStatus(Mutex<Option<LayoutId>>);
 impl CleanupStatus {
     /// Whether it is done under that layout.
     pub fn is_done(&self, layout: LayoutId) -> bool {
-        *lock(&self.0) == Some(layout)
+        *self.0.lock() == Some(layout)
     }
 }
 
@@ -124,7 +124,7 @@ impl Metadata {
             from = next;
         }
         *ages = scan.finish(self.ports.clock.now());
-        *lock(&self.cleanup_status.0) = Some(layout.id());
+        *self.cleanup_status.0.lock() = Some(layout.id());
         deletions.failure.map_or(Ok(deletions.count), Err)
     }
 

@@ -4,12 +4,12 @@
 //! record is that of its creation.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use shoal_cluster::common::ServiceFuture;
-use shoal_cluster::common::lock;
 use shoal_types::{BucketName, Error, Format, ListEntry, ListQuery, Manifest, ObjectName, Result};
 
 use crate::metadata::conditional_write::PutCondition;
@@ -82,11 +82,11 @@ impl Objects {
     /// Whether a bucket exists, or did five seconds ago. Mostly free.
     pub async fn has_bucket(self: &Arc<Self>, bucket: &BucketName) -> Result<bool> {
         let now = self.ports.clock.now();
-        if lock(&self.known_buckets.0).get(bucket).is_some_and(|found| now < *found + FRESH) {
+        if self.known_buckets.0.lock().get(bucket).is_some_and(|found| now < *found + FRESH) {
             return Ok(true);
         }
         let exists = self.find_bucket(bucket).await?.is_some();
-        let mut known = lock(&self.known_buckets.0);
+        let mut known = self.known_buckets.0.lock();
         known.retain(|_, found| now < *found + FRESH);
         if exists && known.len() < KNOWN_MAX {
             known.insert(bucket.clone(), now);
@@ -106,7 +106,7 @@ impl Objects {
             self.end_expiry(bucket).await?;
             self.set_cors(bucket, None).await?;
             let was_there = self.metadata.remove(&record, &PutCondition::Always.into(), false).await?;
-            lock(&self.known_buckets.0).remove(bucket);
+            self.known_buckets.0.lock().remove(bucket);
             Ok(if was_there { BucketRemoval::Removed } else { BucketRemoval::Absent })
         })
     }

@@ -6,13 +6,13 @@
 
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::Mutex;
 use std::task::Poll;
 use std::time::Duration;
 
 use futures::future::{Either, select};
+use parking_lot::Mutex;
+use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::timestamp::Timestamp;
-use shoal_cluster::common::{ServiceFuture, lock};
 use shoal_types::{Attributes, Error, Etag, Manifest, ObjectName, Result};
 
 use crate::metadata::conditional_write::PutCondition;
@@ -52,7 +52,7 @@ impl Objects {
             let renewed = Mutex::new(self.acquire(&subject, &name, &token).await?);
             let is_ours = PutCondition::IfMatch(token.etag.clone());
             let outcome = {
-                let guarded = pin!(poll_fn(|context| match lock(&renewed).age(self) > HELD {
+                let guarded = pin!(poll_fn(|context| match renewed.lock().age(self) > HELD {
                     true => Poll::Ready(Err(Error::Timeout { what: subject.clone(), ms: HELD.as_millis() as u64 })),
                     false => work.as_mut().poll(context),
                 }));
@@ -118,7 +118,7 @@ impl Objects {
         loop {
             self.ports.clock.sleep(RENEWAL).await;
             if let Ok(since) = self.write_lock(name, token, is_ours).await {
-                *lock(renewed) = since;
+                *renewed.lock() = since;
             }
         }
     }
@@ -149,7 +149,7 @@ mod tests {
 
     impl Clock for Leaping {
         fn now(&self) -> Duration {
-            self.0.now() + *lock(&self.1)
+            self.0.now() + *self.1.lock()
         }
 
         fn wall_ms(&self) -> u64 {
@@ -158,7 +158,7 @@ mod tests {
 
         fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
             if delay == PAUSE_MIN {
-                *lock(&self.1) += STALE;
+                *self.1.lock() += STALE;
             }
             self.0.sleep(delay)
         }

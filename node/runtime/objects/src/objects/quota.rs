@@ -7,14 +7,15 @@
 //! If no listing can be proved complete, the peer counts what the reachable acceptors of each name know.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
-use shoal_cluster::common::{ServiceFuture, lock};
+use parking_lot::Mutex;
+use shoal_cluster::common::ServiceFuture;
 use shoal_types::{BucketLimits, BucketName, Error, ErrorCode, ObjectName, Result, StoredObject, units};
 use tokio::sync::Mutex as AsyncMutex;
 
@@ -198,7 +199,7 @@ impl Objects {
     }
 
     fn account(&self, bucket: &BucketName) -> Arc<Account> {
-        let mut accounts = lock(&self.quotas.0);
+        let mut accounts = self.quotas.0.lock();
         if accounts.len() >= REMEMBERED_MAX && !accounts.contains_key(bucket) {
             accounts.retain(|_, account| Arc::strong_count(account) > 1);
         }
@@ -206,7 +207,7 @@ impl Objects {
     }
 
     async fn limits_in(&self, account: &Account, bucket: &BucketName) -> Result<Arc<BucketLimits>> {
-        let (known, now) = (lock(&account.limits).clone(), self.ports.clock.now());
+        let (known, now) = (account.limits.lock().clone(), self.ports.clock.now());
         if let Some((limits, _)) = known.as_ref().filter(|(_, read)| now < *read + FRESH) {
             return Ok(limits.clone());
         }
@@ -216,14 +217,14 @@ impl Objects {
             (Err(_), Some((limits, _))) => limits,
             (Err(error), None) => return Err(error),
         };
-        *lock(&account.limits) = Some((limits.clone(), now));
+        *account.limits.lock() = Some((limits.clone(), now));
         Ok(limits)
     }
 
     /// The caller holds [`Account::measuring`].
     async fn measure(&self, account: &Account, bucket: &BucketName) -> Result<()> {
         let mut began = self.ports.clock.now();
-        let ended = lock(&account.tally).ended;
+        let ended = account.tally.lock().ended;
         let bytes = match self.used_bytes(bucket).await {
             Err(Error::NoQuorum { .. }) => {
                 // The wait for silent members must not extend the time for which the measurement is used.
@@ -233,7 +234,7 @@ impl Objects {
             listed => listed?,
         };
         let took = self.ports.clock.now().saturating_sub(began);
-        lock(&account.tally).last = Some(Measurement { bytes, ended, began, took });
+        account.tally.lock().last = Some(Measurement { bytes, ended, began, took });
         Ok(())
     }
 }
@@ -243,7 +244,7 @@ impl Charge {
         if bytes == 0 {
             return Ok(());
         }
-        let (last, now) = (lock(&self.account.tally).last, self.objects.ports.clock.now());
+        let (last, now) = (self.account.tally.lock().last, self.objects.ports.clock.now());
         let is_large = self.bytes.load(Ordering::Relaxed).saturating_add(bytes) > self.quota / LARGE_SHARE;
         match last {
             Some(last) if is_large && last.began + last.took * REFUSAL_AGE_FACTOR < self.began => {
@@ -268,7 +269,7 @@ impl Charge {
 
     /// Adds the bytes if they fit. Otherwise returns what all else takes.
     fn take(&self, bytes: u64) -> Result<(), u64> {
-        let mut tally = lock(&self.account.tally);
+        let mut tally = self.account.tally.lock();
         let used = tally.last.map_or(0, |last| last.bytes + (tally.charged - last.ended));
         if used.saturating_add(bytes) > self.quota.saturating_add(self.replaced_bytes.load(Ordering::Relaxed)) {
             return Err(used.saturating_sub(self.bytes.load(Ordering::Relaxed)));
@@ -281,7 +282,7 @@ impl Charge {
     /// Measures the bucket, unless that was begun at about `since` or later.
     async fn measure_since(&self, since: Duration) -> Result<()> {
         let _measuring = self.account.measuring.lock().await;
-        let last = lock(&self.account.tally).last;
+        let last = self.account.tally.lock().last;
         if last.is_some_and(|last| last.began + last.took * REFUSAL_AGE_FACTOR > since) {
             return Ok(());
         }
@@ -315,7 +316,7 @@ impl Charge {
 
 impl Drop for Charge {
     fn drop(&mut self) {
-        lock(&self.account.tally).ended += *self.bytes.get_mut();
+        self.account.tally.lock().ended += *self.bytes.get_mut();
     }
 }
 

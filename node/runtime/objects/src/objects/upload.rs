@@ -4,7 +4,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::channel::oneshot;
 use shoal_cluster::common::durability::Durability;
-use shoal_cluster::common::lock;
 use shoal_types::{ChunkRef, Error, HashedChunk, Manifest, Result};
 
 use crate::chunks::write::WriteResult;
@@ -72,7 +71,7 @@ impl ChunkUpload {
             let kept = put.await;
             drop(room);
             if let Ok(kept) = &kept {
-                lock(&leased).push(kept.id);
+                leased.lock().push(kept.id);
             }
             // The put may have been given up meanwhile.
             let _ = done.send(kept);

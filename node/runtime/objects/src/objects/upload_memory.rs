@@ -10,9 +10,9 @@
 //! It waits for the sending half, but never holds that while it waits for its client or for more of it. So uploads
 //! cannot deadlock, and a slow client stops nobody.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::{Error, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -93,17 +93,17 @@ impl Drop for ReceivingRoom {
 impl Objects {
     /// Sets the memory of all uploads that begin from now on.
     pub fn limit_upload_memory(&self, bytes: u64) {
-        *lock(&self.upload_memory.0) = Halves::of(bytes);
+        *self.upload_memory.0.lock() = Halves::of(bytes);
     }
 
     /// The memory of all uploads.
     pub fn upload_memory_bytes(&self) -> u64 {
-        2 * lock(&self.upload_memory.0).half_bytes as u64
+        2 * self.upload_memory.0.lock().half_bytes as u64
     }
 
     /// An empty share of the receiving half.
     pub(super) fn receiving_room(&self) -> ReceivingRoom {
-        ReceivingRoom { half: lock(&self.upload_memory.0).receiving.clone(), bytes: 0 }
+        ReceivingRoom { half: self.upload_memory.0.lock().receiving.clone(), bytes: 0 }
     }
 
     /// Waits for a share of the sending half, unless `bytes` are too few to count.
@@ -113,7 +113,7 @@ impl Objects {
 
     /// Waits for a share of the sending half, first come, first served. What is larger than the half takes all of it.
     pub(super) async fn wait_for_room(&self, bytes: usize) -> Result<OwnedSemaphorePermit> {
-        let Halves { half_bytes, sending, .. } = lock(&self.upload_memory.0).clone();
+        let Halves { half_bytes, sending, .. } = self.upload_memory.0.lock().clone();
         let bytes = u32::try_from(bytes.min(half_bytes)).unwrap_or(u32::MAX);
         if let Ok(room) = sending.clone().try_acquire_many_owned(bytes) {
             return Ok(room);

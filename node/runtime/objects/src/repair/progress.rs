@@ -1,9 +1,8 @@
 //! The progress of repair on this peer.
 
-use std::sync::Mutex;
 use std::time::Duration;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::{Layout, LayoutId, RecoveryStats};
 
 use crate::repair::Repair;
@@ -24,7 +23,7 @@ impl RecoveryTracker {
     /// Begins a round. If one under the same layout has failed before it, the copies
     /// that it sent still count.
     pub(crate) fn begin(&self, layout: &Layout, now: Duration) {
-        let mut pass = lock(&self.0);
+        let mut pass = self.0.lock();
         let before = pass.take().filter(|before| before.layout == layout.id());
         let (began, so_far) = match before {
             Some(RepairPass { began, so_far: RecoveryStats { copies_brought, bytes_brought, .. }, .. }) => {
@@ -37,11 +36,11 @@ impl RecoveryTracker {
 
     /// All work is done.
     pub(crate) fn end(&self) {
-        *lock(&self.0) = None;
+        *self.0.lock() = None;
     }
 
     pub(crate) fn note(&self, change: impl FnOnce(&mut RecoveryStats)) {
-        if let Some(pass) = &mut *lock(&self.0) {
+        if let Some(pass) = &mut *self.0.lock() {
             change(&mut pass.so_far);
         }
     }
@@ -49,7 +48,7 @@ impl RecoveryTracker {
     /// The progress so far. `None` if nobody has to wait for this peer: a round under a
     /// settled layout that found nothing missing does not count.
     pub(crate) fn moving(&self, now: Duration) -> Option<RecoveryStats> {
-        let pass = lock(&self.0);
+        let pass = self.0.lock();
         let RepairPass { is_joint, began, so_far, .. } = pass.as_ref()?;
         let moves = *is_joint || so_far.copies_brought > 0 || so_far.copies_missing > 0;
         let since_ms = u64::try_from(now.saturating_sub(*began).as_millis()).unwrap_or(u64::MAX);

@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use shoal_cluster::common::cluster_map::ClusterMap;
-use shoal_cluster::common::lock;
 use shoal_messages::{Request, Response};
 
 use crate::repair::Repair;
@@ -40,7 +39,7 @@ impl TokenBucket {
 impl Repair {
     /// Answers [`Request::RepairQuota`]: 0, or the milliseconds after which to ask again.
     pub fn grant_quota(&self, bytes: u32) -> u32 {
-        self.site_rate().map_or(0, |rate| lock(&self.site_quota).take(bytes, rate, self.ports.clock.now()))
+        self.site_rate().map_or(0, |rate| self.site_quota.lock().take(bytes, rate, self.ports.clock.now()))
     }
 
     /// The mesh's limit, in bytes per second.

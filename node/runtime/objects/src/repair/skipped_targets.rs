@@ -1,9 +1,8 @@
 //! Owners that are skipped for the rest of a round.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::{Error, PeerId};
 
 use crate::repair::scheduler::is_of_a_disk;
@@ -48,7 +47,7 @@ impl SkippedTargets {
             _ => Some(SkipReason::Silent),
         };
         if let Some(why) = why {
-            let owners = &mut lock(&self.0).owners;
+            let owners = &mut self.0.lock().owners;
             let known = owners.entry(owner).or_insert(why);
             *known = match (*known, why) {
                 (SkipReason::Full { bytes: one }, SkipReason::Full { bytes: other }) => {
@@ -62,7 +61,7 @@ impl SkippedTargets {
 
     /// Notes an error that is not an owner's.
     pub(super) fn remember(&self, error: Error) {
-        let state = &mut *lock(&self.0);
+        let state = &mut *self.0.lock();
         state.lacks_more_than_room |= !matches!(error, Error::DiskFull { .. });
         let place = if is_of_a_disk(&error) { &mut state.refusal } else { &mut state.other };
         place.get_or_insert(error);
@@ -70,12 +69,12 @@ impl SkippedTargets {
 
     /// Whether to ask an owner for its chunks.
     pub(super) fn answers(&self, owner: PeerId) -> bool {
-        lock(&self.0).owners.get(&owner) != Some(&SkipReason::Silent)
+        self.0.lock().owners.get(&owner) != Some(&SkipReason::Silent)
     }
 
     /// Whether to send an owner a chunk of so many bytes.
     pub(super) fn takes(&self, owner: PeerId, bytes: u64) -> bool {
-        match lock(&self.0).owners.get(&owner) {
+        match self.0.lock().owners.get(&owner) {
             None => true,
             Some(SkipReason::Full { bytes: refused }) => bytes < *refused,
             Some(SkipReason::Failed | SkipReason::Silent) => false,
@@ -84,27 +83,27 @@ impl SkippedTargets {
 
     /// Whether an owner has no room for a chunk of so many bytes.
     pub(super) fn is_full(&self, owner: PeerId, bytes: u64) -> bool {
-        matches!(lock(&self.0).owners.get(&owner), Some(SkipReason::Full { bytes: refused }) if bytes >= *refused)
+        matches!(self.0.lock().owners.get(&owner), Some(SkipReason::Full { bytes: refused }) if bytes >= *refused)
     }
 
     /// Notes that no other member can take a replica in the place of a full owner.
     pub(super) fn note_no_stand_in(&self) {
-        lock(&self.0).lacks_stand_in = true;
+        self.0.lock().lacks_stand_in = true;
     }
 
     /// Whether there was another member for each replica that found no room at its owner.
     pub(super) fn has_all_stand_ins(&self) -> bool {
-        !lock(&self.0).lacks_stand_in
+        !self.0.lock().lacks_stand_in
     }
 
     /// Whether all was sent for which the owners have room.
     pub(super) fn lacks_only_room(&self) -> bool {
-        !lock(&self.0).lacks_more_than_room
+        !self.0.lock().lacks_more_than_room
     }
 
     /// Why the round is incomplete: a disk error rather than another one.
     pub(super) fn into_result(self) -> shoal_types::Result<()> {
-        let state = self.0.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let state = self.0.into_inner();
         state.refusal.or(state.other).map_or(Ok(()), Err)
     }
 }

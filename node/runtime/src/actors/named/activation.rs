@@ -10,7 +10,6 @@ use futures::channel::oneshot;
 use futures::future::{Either, select};
 use futures::{FutureExt, StreamExt};
 use shoal_actor::{ActorClass, Alarm, ArchiveIndex, JobEnd};
-use shoal_cluster::common::lock;
 use shoal_types::{Caller, Error, ObjectName};
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -113,7 +112,7 @@ impl NamedActors {
         let ((answer, answered), name) = (oneshot::channel(), request.name.clone());
         let mail = Mail::Request(Box::new(Waiting { request, caller, is_for_removed: false, answer, _room: room }));
         {
-            let mut awake = lock(&self.awake);
+            let mut awake = self.awake.lock();
             // The mailbox of an activation that has crashed takes nothing, and is replaced.
             let unsent = match awake.get(&name) {
                 Some(mailbox) => mailbox.unbounded_send(mail).err().map(mpsc::TrySendError::into_inner),
@@ -275,13 +274,13 @@ impl Activation {
         let actors = &self.actors;
         self.stored.is_none()
             || actors.cached_bytes.load(Relaxed) > CACHED_BYTES_MAX
-            || lock(&actors.awake).len() > AWAKE_MANY
+            || actors.awake.lock().len() > AWAKE_MANY
     }
 
     /// Leaves the list of awake actors, unless mail has come.
     fn try_sleep(&mut self) -> bool {
         let actors = self.actors.clone();
-        let mut awake = lock(&actors.awake);
+        let mut awake = actors.awake.lock();
         match self.inbox.next().now_or_never().flatten() {
             Some(mail) => self.take(mail),
             None if self.work_in().is_none() => return awake.remove(&self.name).is_some(),

@@ -1,11 +1,11 @@
 //! Removes the code records that no actor and no unsent letter names. See `docs/design/actors.md`.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use shoal_actor::Head;
-use shoal_cluster::common::lock;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_types::{ObjectEntry, Result};
@@ -43,7 +43,7 @@ impl NamedActors {
     }
 
     pub(super) fn collect_code_soon(self: &Arc<Self>, bucket: &str) {
-        if lock(&self.code_collections.0).insert(bucket.to_owned(), true).is_none() {
+        if self.code_collections.0.lock().insert(bucket.to_owned(), true).is_none() {
             self.spawn("actor code collection", self.clone().run_code_collection(bucket.to_owned()));
         }
     }
@@ -52,14 +52,14 @@ impl NamedActors {
         let clock = &self.ports.clock;
         loop {
             clock.sleep(DELAY).await;
-            lock(&self.code_collections.0).insert(bucket.clone(), false);
+            self.code_collections.0.lock().insert(bucket.clone(), false);
             let began = clock.now();
             let has_pins = self.collect_code(&bucket).await.unwrap_or_else(|error| {
                 tracing::debug!(%error, bucket, "the code of actors stays until the next sweep");
                 false
             });
             clock.sleep(clock.now().saturating_sub(began) * PAUSE_FACTOR).await;
-            let mut buckets = lock(&self.code_collections.0);
+            let mut buckets = self.code_collections.0.lock();
             if !has_pins && buckets.get(&bucket) != Some(&true) {
                 buckets.remove(&bucket);
                 return;

@@ -3,13 +3,13 @@
 //! A code record lists the chunks that the program has already uploaded, followed by one chunk that describes them.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::BytesMut;
 use futures::TryStreamExt;
+use parking_lot::Mutex;
 use shoal_actor::{ActorCode, ShippedCode, ShippedFiles};
-use shoal_cluster::common::lock;
 use shoal_objects::chunks::temporary;
 use shoal_objects::gc::holds::Hold;
 use shoal_objects::metadata::conditional_write::PutCondition;
@@ -116,7 +116,7 @@ impl NamedActors {
     }
 
     pub(super) async fn read_shipment(&self, bucket: &str, code: &ShippedCode) -> Result<Arc<Shipment>> {
-        if let Some(known) = lock(&self.code_records.shipments).get(&code.record) {
+        if let Some(known) = self.code_records.shipments.lock().get(&code.record) {
             return Ok(known.clone());
         }
         let record = self.metadata.read(&record_name(bucket, code)?).await?.ok_or_else(|| missing(code))?;
@@ -125,7 +125,7 @@ impl NamedActors {
         let shipment: Arc<Shipment> = serde_json::from_slice(&temporary::content_of(&chunk)?).map_err(|error| {
             Error::invalid(format!("the description of the build {} cannot be read: {error}", code.build), REBUILD)
         })?;
-        let mut known = lock(&self.code_records.shipments);
+        let mut known = self.code_records.shipments.lock();
         if known.len() >= SHIPMENTS_MAX {
             known.clear();
         }

@@ -8,7 +8,6 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_actor::{ActorClass, Head, Marker};
 use shoal_cluster::common::fault_injection::InjectedMemberBug;
-use shoal_cluster::common::lock;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_stored::{Kind, Stored};
@@ -186,11 +185,11 @@ impl NamedActors {
 
     pub(super) async fn actor_code(&self, bucket: &str, id: &str) -> Result<Manifest> {
         let name = code_name(bucket, id)?;
-        if let Some(known) = lock(&self.code_files).get(&name) {
+        if let Some(known) = self.code_files.lock().get(&name) {
             return Ok(known.clone());
         }
         let manifest = self.metadata.read(&name).await?.ok_or_else(|| no_code(bucket, id))?;
-        let mut known = lock(&self.code_files);
+        let mut known = self.code_files.lock();
         if known.len() >= CODE_FILES_MAX {
             known.clear();
         }

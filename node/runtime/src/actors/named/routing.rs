@@ -10,7 +10,6 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::{BoxFuture, select};
 use shoal_actor::Activity;
-use shoal_cluster::common::lock;
 use shoal_messages::FlowHeader;
 use shoal_placement::roles;
 use shoal_ports::Flow;
@@ -121,7 +120,7 @@ impl NamedActors {
     /// Rendezvous hashing over the peers that may have the class. Guests come and go, so members come first.
     fn hosts_of(&self, request: &ActorRequest, is_shipped: bool) -> Vec<PeerId> {
         let peers = self.jobs.capabilities.peers_with(&request.capability(is_shipped));
-        let (unfit, now) = (lock(&self.unfit), self.ports.clock.now());
+        let (unfit, now) = (self.unfit.lock(), self.ports.clock.now());
         let is_unfit = |peer| !unfit.is_empty() && unfit.get(&unfit_key(peer, request)).is_some_and(|it| now < *it);
         let rank = |peer: PeerId| roles::actor_host_rank(&request.name, peer);
         let mut ranked: Vec<_> =
@@ -131,7 +130,7 @@ impl NamedActors {
     }
 
     fn note_unfit(&self, peer: PeerId, request: &ActorRequest) {
-        let mut unfit = lock(&self.unfit);
+        let mut unfit = self.unfit.lock();
         if unfit.len() >= UNFIT_MAX {
             unfit.clear();
         }

@@ -9,7 +9,6 @@ use futures::StreamExt;
 use futures::future::select;
 use futures::lock::{Mutex, OwnedMutexGuard};
 use futures::stream::{self, BoxStream};
-use shoal_cluster::common::lock;
 use shoal_ports::{ByteStream, Flow, FlowWriter, Launch, Program, ProgramEvent};
 use shoal_types::{Error, Fitness, JobId, ProgramLimits, ProgramNeeds, Result, wire};
 
@@ -33,17 +32,17 @@ pub(super) struct HostedActor {
     pub(super) spec: ActorSpec,
     pub(super) started_ms: u64,
     /// `None` once it is killed.
-    events: std::sync::Mutex<Option<BoxStream<'static, Result<ProgramEvent>>>>,
+    events: parking_lot::Mutex<Option<BoxStream<'static, Result<ProgramEvent>>>>,
 }
 
 impl HostedActor {
     /// Ends the process, even if its client reads nothing. The client hears of it with the next heartbeat.
     pub(super) fn kill(&self) {
-        *lock(&self.events) = None;
+        *self.events.lock() = None;
     }
 
     pub(super) fn is_killed(&self) -> bool {
-        lock(&self.events).is_none()
+        self.events.lock().is_none()
     }
 }
 
@@ -143,9 +142,9 @@ impl UserActors {
         });
         launch.needs = spec.needs.clone();
         let events = programs.launch(launch, Arc::new(WorkerIo::new(self.jobs.clone())), input);
-        let events = std::sync::Mutex::new(Some(events));
+        let events = parking_lot::Mutex::new(Some(events));
         let actor = self.hosted.take(|_| HostedActor { id, spec: spec.clone(), started_ms, events });
-        let events = stream::poll_fn(move |context| match lock(&actor.events).as_mut() {
+        let events = stream::poll_fn(move |context| match actor.events.lock().as_mut() {
             Some(events) => events.poll_next_unpin(context),
             // Clients do not start an actor anew after this kind of error.
             None => Poll::Ready(Some(Err(Error::forbidden("it was ended by 'shoal actor kill'", "make another")))),

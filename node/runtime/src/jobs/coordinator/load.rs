@@ -1,10 +1,10 @@
 //! Spreads small Rust jobs over the mesh, by counting the tasks that this peer has handed to each other one.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex};
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_job::{Job, PeerLoad, least_loaded_peers};
 use shoal_messages::Capability;
 use shoal_types::{JobPlan, PeerId};
@@ -37,7 +37,7 @@ impl LoadShare {
         if own == self.own {
             return;
         }
-        let mut total = lock(&self.total);
+        let mut total = self.total.lock();
         for (peer, tasks) in &own {
             *total.entry(*peer).or_default() += tasks;
         }
@@ -70,7 +70,7 @@ impl CoordinatorState {
         spare_leaving(&mut executors);
         let slots: u32 = executors.values().map(|executor| executor.slots).sum();
         let sites = self.jobs.sites();
-        let mut total = lock(&self.load.total);
+        let mut total = self.load.total.lock();
         for (at, stage) in plan.stages.iter().enumerate() {
             // A wider stage fills all slots by itself.
             if stage.partitions > slots || !stage.inputs.is_empty() || !stage.chunks.iter().all(Vec::is_empty) {
@@ -103,7 +103,7 @@ impl CoordinatorState {
     /// Keeps rivals away from the peers whose slots are taken by other jobs.
     pub(super) fn report_busy_peers(&mut self) {
         let Some(job) = self.job.as_mut().filter(|_| self.work.as_rust().is_some()) else { return };
-        let total = lock(&self.load.total);
+        let total = self.load.total.lock();
         let busy = self.workers.iter().filter(|(peer, worker)| self.jobs.tasks_at(**peer, &total) >= worker.slots);
         job.set_busy_peers(busy.map(|(peer, _)| *peer).collect());
     }

@@ -1,9 +1,8 @@
 //! Remembers where the tasks of recent scans have run, so that an equal query finds its columns decoded.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Mutex;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_job::{Job, ScanHomes};
 use shoal_types::{FragmentId, PeerId, StageId, StagePlan};
 
@@ -42,7 +41,7 @@ impl RecentScans {
         fragments: impl Iterator<Item = FragmentId>,
         peers: &BTreeMap<PeerId, Executor>,
     ) {
-        let known = lock(&self.0);
+        let known = self.0.lock();
         for (fragment, stage) in fragments.zip(0..).filter(|_| known.peers == *peers) {
             if let Some((_, ScanHomes::At(homes))) = known.scans.iter().find(|(known, _)| *known == fragment) {
                 job.return_to_homes(StageId(stage), homes);
@@ -57,7 +56,7 @@ impl RecentScans {
         fragments: impl Iterator<Item = FragmentId>,
         peers: &BTreeMap<PeerId, Executor>,
     ) {
-        let mut known = lock(&self.0);
+        let mut known = self.0.lock();
         if known.peers != *peers {
             *known = KnownScans { peers: peers.clone(), scans: VecDeque::new() };
         }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, select};
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use shoal_cluster::common::background;
-use shoal_cluster::common::lock;
 use shoal_messages::{Capability, Request};
 use shoal_placement::roles;
 use shoal_types::{JobId, JobStanding, JobWork, PeerId, Result, StandbyNote};
@@ -67,7 +67,7 @@ struct ReceivedNote {
 
 impl Standbys {
     fn take_note(&self, coordinator: PeerId, note: StandbyNote, now: Duration) {
-        let mut watched = lock(&self.watched);
+        let mut watched = self.watched.lock();
         let order = |note: &StandbyNote| (note.epoch, note.sequence);
         match watched.get(&note.job) {
             Some(known) if order(&known.note.note) > order(&note) => return,
@@ -90,7 +90,7 @@ impl Standbys {
 
     /// The latest note of a coordinator before `epoch`, as of the time that it was gone.
     pub(crate) fn note_before(&self, job: JobId, epoch: u32, now: Duration) -> Option<StandbyNote> {
-        let watched = lock(&self.watched);
+        let watched = self.watched.lock();
         let entry = watched.get(&job)?;
         let notes = [Some(&entry.note), entry.earlier_note.as_ref()];
         let ReceivedNote { note, came, sender_gone } = notes.into_iter().flatten().find(|it| it.note.epoch < epoch)?;
@@ -98,7 +98,7 @@ impl Standbys {
     }
 
     pub(crate) fn dismiss(&self, job: JobId) {
-        lock(&self.watched).remove(&job);
+        self.watched.lock().remove(&job);
     }
 }
 
@@ -151,7 +151,7 @@ impl Jobs {
                 self.spawn("takeover", checks);
             }
             background::record_success();
-            let is_idle = lock(&self.standbys.watched).is_empty();
+            let is_idle = self.standbys.watched.lock().is_empty();
             match is_idle {
                 true => _ = select(pin!(self.standbys.has_begun.notified()), self.ports.clock.sleep(ASK_EVERY)).await,
                 false => _ = select(pin!(self.members.after(seen)), self.ports.clock.sleep(LOOK)).await,
@@ -160,7 +160,7 @@ impl Jobs {
     }
 
     fn due_for_check(&self) -> Vec<(JobId, PeerId)> {
-        let mut watched = lock(&self.standbys.watched);
+        let mut watched = self.standbys.watched.lock();
         if watched.is_empty() {
             return Vec::new();
         }
@@ -193,7 +193,7 @@ impl Jobs {
     async fn check_coordinator(self: Arc<Self>, job: JobId, coordinator: PeerId) {
         let found = self.find_or_replace(job, coordinator).await;
         let (live, now) = (self.possible_coordinators(), self.ports.clock.now());
-        let mut watched = lock(&self.standbys.watched);
+        let mut watched = self.standbys.watched.lock();
         // A note that came meanwhile knows better.
         let Some(entry) = watched.get_mut(&job).filter(|entry| entry.is_being_checked) else { return };
         entry.is_being_checked = false;

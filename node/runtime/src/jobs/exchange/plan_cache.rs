@@ -1,10 +1,11 @@
 //! Fetches the fragments that tasks need, and keeps them for later tasks and for other peers.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use shoal_cluster::common::{lock, rpc};
+use parking_lot::Mutex;
+use shoal_cluster::common::rpc;
 use shoal_messages::FlowHeader;
 use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{Error, FragmentId, PeerId, Result, TaskSpec, wire};
@@ -65,16 +66,16 @@ impl PlanCache {
     }
 
     fn kept(&self, id: FragmentId) -> Option<Bytes> {
-        lock(&self.inner).kept.get(&id).cloned()
+        self.inner.lock().kept.get(&id).cloned()
     }
 
     fn want(&self, id: FragmentId) -> FragmentInterest<'_> {
-        let turns = lock(&self.inner).wanted.entry(id).or_default().clone();
+        let turns = self.inner.lock().wanted.entry(id).or_default().clone();
         FragmentInterest { fragments: self, id, turns }
     }
 
     fn keep(&self, id: FragmentId, bytes: &Bytes) {
-        let PlanCacheState { kept, order, .. } = &mut *lock(&self.inner);
+        let PlanCacheState { kept, order, .. } = &mut *self.inner.lock();
         if kept.insert(id, bytes.clone()).is_none() {
             order.push_back(id);
             while (order.len() > FRAGMENTS_MAX || kept.values().map(Bytes::len).sum::<usize>() > KEPT_BYTES_MAX)
@@ -95,7 +96,7 @@ struct FragmentInterest<'a> {
 
 impl Drop for FragmentInterest<'_> {
     fn drop(&mut self) {
-        let wanted = &mut lock(&self.fragments.inner).wanted;
+        let wanted = &mut self.fragments.inner.lock().wanted;
         // Copies are made under the lock only: with two, this is the last task.
         if Arc::strong_count(&self.turns) <= 2 {
             wanted.remove(&self.id);
@@ -200,7 +201,7 @@ mod tests {
         }
 
         fn wanted(&self) -> usize {
-            lock(&self.fragments.inner).wanted.len()
+            self.fragments.inner.lock().wanted.len()
         }
     }
 

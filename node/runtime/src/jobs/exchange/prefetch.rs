@@ -6,13 +6,13 @@ mod stitch;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use futures::{FutureExt, TryStreamExt};
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_job::PrefetchOrder;
 use shoal_messages::{FlowHeader, Request};
 use shoal_ports::{FrameStream, OutputSelection};
@@ -62,12 +62,12 @@ type Batch = Vec<(Part, u64, oneshot::Sender<Vec<HeldFrame>>)>;
 
 impl Prefetched {
     pub(crate) fn forget(&self, job: JobId) {
-        lock(&self.0).remove(&job);
+        self.0.lock().remove(&job);
     }
 
     /// The next flow of a job. Without one, the caller no longer counts among its flows.
     fn next_batch(&self, job: JobId) -> Option<(PeerId, Batch)> {
-        let mut jobs = lock(&self.0);
+        let mut jobs = self.0.lock();
         let job = jobs.get_mut(&job)?;
         while let Some((holder, mut parts)) = job.wanted.pop_front() {
             let (mut batch, mut bytes) = (Batch::new(), 0u64);
@@ -92,19 +92,19 @@ impl Prefetched {
     }
 
     fn give_up_on(&self, job: JobId, holder: PeerId) {
-        lock(&self.0).entry(job).and_modify(|job| job.wanted.retain(|(other, _)| *other != holder));
+        self.0.lock().entry(job).and_modify(|job| job.wanted.retain(|(other, _)| *other != holder));
     }
 
     /// Skips the other parts of a bucket if this one shows it to be hot.
     fn note_size(&self, (bucket, OutputId { task, .. }): Part, bytes: u64, expected_bytes: u64) {
         if bytes.saturating_sub(OVERHEAD_BYTES) / HOT_FACTOR > expected_bytes {
-            lock(&self.0).entry(task.job).and_modify(|job| _ = job.skipped.insert((task.stage, bucket)));
+            self.0.lock().entry(task.job).and_modify(|job| _ = job.skipped.insert((task.stage, bucket)));
         }
     }
 
     /// Hands a task the first of these buckets of each output, as far as they are here or on their way.
     fn take(&self, outputs: &[OutputId], buckets: &Range<u32>) -> Vec<Vec<oneshot::Receiver<Vec<HeldFrame>>>> {
-        let mut jobs = lock(&self.0);
+        let mut jobs = self.0.lock();
         let found = outputs.first().and_then(|first| Some((first.task.stage, jobs.get_mut(&first.task.job)?)));
         let Some((stage, job)) = found else { return Vec::new() };
         job.skipped.extend(buckets.clone().map(|bucket| (stage, bucket)));
@@ -130,7 +130,7 @@ impl Jobs {
 
     /// Begins to fetch what an order names.
     pub(crate) fn prefetch(self: &Arc<Self>, job: JobId, order: &PrefetchOrder) {
-        let mut jobs = lock(&self.prefetched.0);
+        let mut jobs = self.prefetched.0.lock();
         let state = jobs.entry(job).or_default();
         let held = state.fetched.len() + state.wanted.iter().map(|(_, parts)| parts.len()).sum::<usize>();
         for pin in order.outputs.iter().take(PARTS_MAX.saturating_sub(held) / order.buckets.len().max(1)) {
@@ -216,7 +216,7 @@ mod tests {
         let output = |partition| OutputId { task: TaskId { job, stage: StageId(0), partition }, attempt: 0 };
         let parts = (0..2).flat_map(|bucket| (0..3).map(move |partition| ((bucket, output(partition)), FLOW_BYTES)));
         let wanted = VecDeque::from([(PeerId::from_bytes([2; 32]), parts.collect())]);
-        lock(&prefetched.0).insert(job, JobPrefetch { wanted, ..JobPrefetch::default() });
+        prefetched.0.lock().insert(job, JobPrefetch { wanted, ..JobPrefetch::default() });
         let mut buckets = Vec::new();
         while let Some((_, batch)) = prefetched.next_batch(job) {
             for (part @ (bucket, _), expected_bytes, _) in batch {

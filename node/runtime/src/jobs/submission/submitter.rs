@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use shoal_cluster::common::ServiceFuture;
-use shoal_cluster::common::lock;
 use shoal_messages::{Request, Response};
 use shoal_types::{JobId, JobSummary, KeyLabel, Result};
 
@@ -40,7 +39,7 @@ impl Jobs {
 
     /// The keys of this job, or of all, as far as this peer coordinates or remembers them.
     pub(crate) fn keys_here(&self, only: Option<JobId>) -> Vec<(JobId, Option<KeyLabel>)> {
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         let running = inner.running.iter().map(|(job, running)| (*job, &running.key));
         let finished = inner.finished.iter().map(|ending| (ending.details.summary.id, &ending.key));
         let meant = running.chain(finished).filter(|(job, _)| only.is_none_or(|only| only == *job));

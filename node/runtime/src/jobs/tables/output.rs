@@ -1,10 +1,10 @@
 //! The output of programs, stored task by task. It has no names until it is published.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::TryStreamExt;
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{ByteStream, LocalFiles};
 use shoal_types::{
@@ -49,7 +49,7 @@ impl Drop for PartialFiles {
 
 impl StoredOutputs {
     fn keep(&self, job: JobId, kept: UnpublishedOutput) {
-        let inner = &mut *lock(&self.0);
+        let inner = &mut *self.0.lock();
         if !inner.over.contains(&job) {
             inner.kept.entry(job).or_default().push(kept);
         }
@@ -61,7 +61,7 @@ impl StoredOutputs {
 
     /// The job is over.
     pub(crate) fn release(&self, job: JobId) {
-        let inner = &mut *lock(&self.0);
+        let inner = &mut *self.0.lock();
         inner.kept.remove(&job);
         if !inner.over.contains(&job) {
             inner.over.push_back(job);
@@ -73,7 +73,7 @@ impl StoredOutputs {
 
     /// What the job has so far is given up; it may go on.
     pub(crate) fn forget(&self, job: JobId) {
-        lock(&self.0).kept.remove(&job);
+        self.0.lock().kept.remove(&job);
     }
 }
 

@@ -7,9 +7,9 @@ mod table_store;
 #[cfg(test)]
 mod tests;
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_ports::RemoteStores;
 use shoal_types::{ProgramReport, RemoteStats, Result};
 
@@ -30,7 +30,7 @@ impl RemoteFiles {
 
     /// The traffic so far, as counters of the group `remote`. Empty if there was none.
     pub(crate) fn report(&self) -> ProgramReport {
-        let RemoteStats { requests, read_bytes, written_bytes } = *lock(&self.traffic);
+        let RemoteStats { requests, read_bytes, written_bytes } = *self.traffic.lock();
         let mut report = ProgramReport::default();
         for (name, amount) in [("requests", requests), ("read_bytes", read_bytes), ("written_bytes", written_bytes)] {
             if amount > 0 {
@@ -48,7 +48,7 @@ impl RemoteFiles {
     }
 
     fn count(&self, more: RemoteStats) {
-        let traffic = &mut *lock(&self.traffic);
+        let traffic = &mut *self.traffic.lock();
         traffic.requests = traffic.requests.saturating_add(more.requests);
         traffic.read_bytes = traffic.read_bytes.saturating_add(more.read_bytes);
         traffic.written_bytes = traffic.written_bytes.saturating_add(more.written_bytes);

@@ -73,7 +73,7 @@ fn due_ms(reminder: &ObjectEntry) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
+    use parking_lot::Mutex;
 
     use futures::FutureExt;
     use shoal_ports::{BoxFuture, Planning, TableDelivery};
@@ -91,7 +91,7 @@ mod tests {
         }
 
         fn purge_expired(&self, table: String, _: Arc<dyn Planning>) -> BoxFuture<'static, Result<()>> {
-            let mut tables = self.0.lock().unwrap();
+            let mut tables = self.0.lock();
             tables.push(table);
             futures::future::ready(if tables.len() == 1 { Err(Error::Cancelled) } else { Ok(()) }).boxed()
         }
@@ -106,7 +106,7 @@ mod tests {
         for _ in 0..3 {
             jobs.purge_due_tables(&engine).await.unwrap();
         }
-        assert_eq!(*engine.0.lock().unwrap(), ["s3://lake/due"; 2]);
+        assert_eq!(*engine.0.lock(), ["s3://lake/due"; 2]);
         assert_eq!(jobs.list_system(REMINDERS).await.unwrap().len(), 1);
     }
 }

@@ -1,12 +1,12 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use futures::FutureExt;
+use parking_lot::Mutex;
 use shoal_cluster::common::client_load::ClientRequest;
-use shoal_cluster::common::lock;
 use shoal_ports::{BoxFuture, ByteStream, FrameStream, TableStore, TaskIo};
 use shoal_table_guard::{TableGuard, real_path};
 use shoal_types::{
@@ -52,7 +52,7 @@ impl WorkerIo {
     /// What the task's programs have reported, and its requests to other stores, unless that is nothing.
     pub(crate) fn program_report(&self) -> Option<Box<ProgramReport>> {
         let mut total = self.remote.report();
-        lock(&self.reports).values().for_each(|report| total.merge(report));
+        self.reports.lock().values().for_each(|report| total.merge(report));
         (!total.is_empty()).then(|| Box::new(total))
     }
 }
@@ -179,7 +179,7 @@ impl TaskIo for WorkerIo {
 
     /// The reports of a function add up: a task may ask it many times.
     fn report_programs(&self, role: &'static str, report: ProgramReport) {
-        let mut reports = lock(&self.reports);
+        let mut reports = self.reports.lock();
         if role == "function" {
             reports.entry(role).or_default().merge(&report);
         } else {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::future::ready;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 
 use futures::channel::oneshot;
 use futures::{FutureExt, StreamExt, stream};
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_messages::{OrdersHeader, TaskOrder};
 use shoal_ports::Flow;
 use shoal_types::{OutputId, PeerId, Result};
@@ -45,7 +45,7 @@ impl Jobs {
         let obey = |order: Option<TaskOrder>| match order {
             Some(TaskOrder::Start(spec)) => {
                 let (output, job_terms, (stop, stopped)) = (spec.output, job_terms.clone(), oneshot::channel());
-                lock(&stops).insert(output, stop);
+                stops.lock().insert(output, stop);
                 let run = move |report| {
                     WorkerMsg::Run(Box::new(Assignment { spec: *spec, terms, job_terms, fragment: None, report }))
                 };
@@ -57,11 +57,11 @@ impl Jobs {
             }
             Some(TaskOrder::Cancel(output)) => {
                 // The task may have ended this moment.
-                let _ = lock(&stops).remove(&output).map(|stop| stop.send(()));
+                let _ = stops.lock().remove(&output).map(|stop| stop.send(()));
                 None
             }
             None => {
-                lock(&stops).clear();
+                stops.lock().clear();
                 None
             }
         };
@@ -88,7 +88,7 @@ fn awaited_reports(
     ended: Vec<(OutputId, Option<Result<TaskResult>>)>,
     stops: &Stops,
 ) -> Option<Vec<(OutputId, Result<TaskResult>)>> {
-    let (mut stops, mut reports) = (lock(stops), Vec::new());
+    let (mut stops, mut reports) = (stops.lock(), Vec::new());
     for (output, result) in ended {
         // A cancelled attempt may have been ordered again since.
         if stops.get(&output).is_some_and(oneshot::Sender::is_canceled) {

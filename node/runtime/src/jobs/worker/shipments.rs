@@ -1,12 +1,13 @@
 //! Finds out whether this peer can run shipped code. See `docs/design/shipping.md`.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, Either, FutureExt, Shared, select};
-use shoal_cluster::common::{background, lock};
+use parking_lot::Mutex;
+use shoal_cluster::common::background;
 use shoal_objects::gc::holds::Hold;
 use shoal_ports::TaskIo;
 use shoal_types::{Error, Fitness, Result, Shipment};
@@ -65,7 +66,10 @@ impl Jobs {
                 false => Error::invalid("it was started without --allow-exec", "start it with: shoal up --allow-exec"),
             });
         };
-        let preparation = lock(&self.hosted_shipments.preparations)
+        let preparation = self
+            .hosted_shipments
+            .preparations
+            .lock()
             .entry(shipment.id.clone())
             .or_insert_with(|| self.prepare_shipment(host.clone(), shipment.clone()))
             .clone();
@@ -91,9 +95,9 @@ impl Jobs {
             let prepared = host.prepare(shipment.clone(), Arc::new(WorkerIo::new(jobs.clone())));
             let _ = sender.send(background::catch_panic(prepared).await.and_then(|outcome| outcome));
             clock.sleep(OUTCOME_KEPT).await;
-            lock(&jobs.hosted_shipments.preparations).remove(&shipment.id);
+            jobs.hosted_shipments.preparations.lock().remove(&shipment.id);
             clock.sleep(CHUNKS_KEPT).await;
-            lock(&jobs.hosted_shipments.kept).retain(|kept| kept.until > clock.now());
+            jobs.hosted_shipments.kept.lock().retain(|kept| kept.until > clock.now());
         });
         receiver.shared()
     }
@@ -102,7 +106,7 @@ impl Jobs {
     fn keep_shipment(&self, shipment: &Shipment) {
         let until = self.ports.clock.now() + CHUNKS_KEPT;
         let latest = KeptChunks { program: shipment.program.clone(), until, _hold: self.hold_shipment(shipment) };
-        let mut kept = lock(&self.hosted_shipments.kept);
+        let mut kept = self.hosted_shipments.kept.lock();
         kept.retain(|earlier| earlier.program != latest.program);
         kept.push_front(latest);
         kept.truncate(PROGRAMS_KEPT_MAX);

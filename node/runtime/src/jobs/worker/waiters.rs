@@ -4,9 +4,9 @@
 //! and each level has no more tasks at a peer than that has slots.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_types::{Error, RequestId, Result};
 
 use crate::jobs::Jobs;
@@ -28,13 +28,13 @@ pub(crate) struct SlotLoan {
 
 impl Waiters {
     pub(crate) fn count(&self) -> usize {
-        lock(&self.0).len()
+        self.0.lock().len()
     }
 }
 
 impl Jobs {
     pub(crate) fn check_room_to_wait(&self, waiter: RequestId) -> Result<()> {
-        let (waiters, most) = (lock(&self.waiters.0), WAITERS_PER_SLOT * self.slots());
+        let (waiters, most) = (self.waiters.0.lock(), WAITERS_PER_SLOT * self.slots());
         if waiters.len() < most || waiters.contains_key(&waiter) {
             return Ok(());
         }
@@ -43,7 +43,7 @@ impl Jobs {
     }
 
     pub(crate) fn lend_slot(self: &Arc<Self>, waiter: RequestId, priority: i32) -> SlotLoan {
-        lock(&self.waiters.0).entry(waiter).or_default().push(priority);
+        self.waiters.0.lock().entry(waiter).or_default().push(priority);
         self.actor.cast(WorkerMsg::LoansChanged);
         SlotLoan { jobs: self.clone(), waiter, priority }
     }
@@ -51,14 +51,14 @@ impl Jobs {
     /// For each lent slot, the least priority that may use it.
     pub(crate) fn lent_slots(&self) -> Vec<i32> {
         let mut lent = vec![i32::MIN; self.slots_awaiting_reads()];
-        lent.extend(lock(&self.waiters.0).values().filter_map(|priorities| priorities.iter().min()));
+        lent.extend(self.waiters.0.lock().values().filter_map(|priorities| priorities.iter().min()));
         lent
     }
 }
 
 impl Drop for SlotLoan {
     fn drop(&mut self) {
-        lock(&self.jobs.waiters.0).retain(|waiter, priorities| {
+        self.jobs.waiters.0.lock().retain(|waiter, priorities| {
             if let Some(at) = priorities.iter().position(|it| (*waiter, *it) == (self.waiter, self.priority)) {
                 priorities.swap_remove(at);
             }

@@ -1,10 +1,10 @@
 //! A task that waits for bytes of a remote file lends its slot, so that another one computes or asks meanwhile.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use futures::FutureExt;
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 
 use crate::jobs::Jobs;
 use crate::jobs::worker::WorkerMsg;
@@ -33,7 +33,7 @@ impl WaitingReads {
     }
 
     fn lend_slot(&self) -> Arc<ReadLoan> {
-        let mut shared = lock(&self.loan);
+        let mut shared = self.loan.lock();
         shared.upgrade().unwrap_or_else(|| {
             self.jobs.tasks_awaiting_reads.fetch_add(1, Relaxed);
             self.jobs.actor.cast(WorkerMsg::LoansChanged);

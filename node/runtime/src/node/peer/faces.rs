@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use shoal_cluster::common::lock;
 use shoal_types::{Error, Faces, PeerId, Result, SecretText};
 
 use super::Peer;
@@ -19,7 +18,7 @@ impl Peer {
 
     /// Tells the other members where this peer serves clients. A later call replaces that.
     pub fn publish_faces(&self, faces: Faces) {
-        *lock(&self.services.faces.own) = Some(faces);
+        *self.services.faces.own.lock() = Some(faces);
     }
 
     /// Where the live members serve clients. Each is asked every 15 s at most; one that does not answer

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use shoal_cluster::common::lock;
 use shoal_cluster::common::rpc::read_end;
 use shoal_messages::FlowHeader;
 use shoal_placement::roles;
@@ -36,14 +35,14 @@ impl KeptAnswers {
         let now = self.ports.clock.now();
         let mut peers = self.capabilities.same_build();
         peers.retain(|peer, executor| !executor.is_guest && !self.is_far(*peer));
-        let mut skipped = lock(&self.skipped);
+        let mut skipped = self.skipped.lock();
         skipped.retain(|_, until| now < *until);
         peers.retain(|peer, _| !skipped.contains_key(peer));
         peers.into_keys().min_by_key(|peer| roles::answer_keeper_rank(key, *peer)).unwrap_or(self.me)
     }
 
     pub(super) fn skip_keeper(&self, peer: PeerId) {
-        lock(&self.skipped).insert(peer, self.ports.clock.now() + SKIP_TIME);
+        self.skipped.lock().insert(peer, self.ports.clock.now() + SKIP_TIME);
     }
 
     pub(super) async fn ask_keeper(
@@ -70,6 +69,6 @@ impl KeptAnswers {
 
     fn reply_as_keeper(&self, key: ResultKey, request: KeeperRequest) -> KeeperReply {
         let now = self.ports.clock.now();
-        lock(&self.cache).as_mut().map_or(KeeperReply::Off, |cache| cache.handle(key, request, now))
+        self.cache.lock().as_mut().map_or(KeeperReply::Off, |cache| cache.handle(key, request, now))
     }
 }

@@ -1,10 +1,11 @@
 //! Writes the records of a backup into a mesh. It replaces nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
+use parking_lot::Mutex;
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{BackupRecord, RecordClass, SystemRecord};
 use shoal_types::{Error, RegisterKey, RegisterKind, RegisterSpan};
@@ -188,17 +189,17 @@ async fn load_record(
                         Ok(bytes)
                     }
                     unread => {
-                        *noted.lock().unwrap_or_else(PoisonError::into_inner) = Some(unread.err());
+                        *noted.lock() = Some(unread.err());
                         Err(Error::Cancelled)
                     }
                 }
             }
         });
         let sent = client.restore_record(record, body.boxed(), is_without_keys).await;
-        if cause.lock().unwrap_or_else(PoisonError::into_inner).is_some() { Ok::<_, ClientError>(()) } else { sent }
+        if cause.lock().is_some() { Ok::<_, ClientError>(()) } else { sent }
     });
     sent.await?;
     progress.inc(record.value.len() as u64);
-    let cause = cause.lock().unwrap_or_else(PoisonError::into_inner).take();
+    let cause = cause.lock().take();
     cause.map_or(Ok(true), |failure| failure.map_or(Ok(false), Err))
 }

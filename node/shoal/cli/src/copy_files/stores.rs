@@ -2,10 +2,11 @@
 
 use std::io::{self, Write};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
+use parking_lot::Mutex;
 use shoal_gateway::Client;
 use shoal_gateway::view::TransferView;
 use shoal_ports::{ByteStream, RemoteStores};
@@ -131,11 +132,11 @@ impl Stores {
         let hash = Arc::new(Mutex::new(blake3::Hasher::new()));
         let (hashing, progress) = (hash.clone(), progress.clone());
         let content = content.inspect_ok(move |piece| {
-            hashing.lock().unwrap_or_else(PoisonError::into_inner).update(piece);
+            hashing.lock().update(piece);
             progress.inc(piece.len() as u64);
         });
         let to_version = self.write(remote, to, content.boxed()).await?;
-        let hash = hash.lock().unwrap_or_else(PoisonError::into_inner);
+        let hash = hash.lock();
         let or_hash = |version: Option<String>| version.unwrap_or_else(|| hash.finalize().to_hex().to_string());
         Ok(FinishedCopy { bytes: hash.count(), from_version: or_hash(from_version), to_version: or_hash(to_version) })
     }

@@ -1,11 +1,12 @@
 //! Keeps what was read from a pipe, so that a short upload can be sent again.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
+use parking_lot::Mutex;
 use shoal_types::{Error, Result};
 
 /// An upload that has read more than this cannot be sent again.
@@ -29,7 +30,7 @@ impl Replay {
 
     /// Ends the present body with an error, and returns whether another can be made.
     pub(crate) fn rewind(&self) -> bool {
-        let mut state = lock(&self.0);
+        let mut state = self.0.lock();
         state.attempt += 1;
         state.kept.is_some()
     }
@@ -37,13 +38,13 @@ impl Replay {
     /// The bytes from their start. Each call but the first needs a successful [`Replay::rewind`] before it.
     pub(crate) fn body(&self) -> BoxStream<'static, Result<Bytes>> {
         let shared = self.0.clone();
-        let state = lock(&self.0);
+        let state = self.0.lock();
         let attempt = state.attempt;
         let start = match &state.kept {
             Some(kept) => (!kept.is_empty()).then(|| Ok(Bytes::copy_from_slice(kept))),
             None => Some(Err(Error::bug("the start of a pipe is needed again, and was not kept"))),
         };
-        stream::iter(start).chain(stream::poll_fn(move |context| lock(&shared).poll_piece(attempt, context))).boxed()
+        stream::iter(start).chain(stream::poll_fn(move |context| shared.lock().poll_piece(attempt, context))).boxed()
     }
 }
 
@@ -62,8 +63,4 @@ impl State {
         }
         Poll::Ready(next)
     }
-}
-
-fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

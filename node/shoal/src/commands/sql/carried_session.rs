@@ -1,9 +1,10 @@
 //! Carries the engine's session from each answer to the next statement.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::{Schema, SchemaRef};
+use parking_lot::{Mutex, MutexGuard};
 use shoal_cli::failure::Failure;
 use shoal_cli::interrupt::say;
 use shoal_engine::{ScriptStatement, SqlSession};
@@ -24,7 +25,7 @@ pub(super) struct CarriedState {
 
 impl CarriedSession {
     pub(super) fn state(&self) -> MutexGuard<'_, CarriedState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(super) fn is_in_transaction(&self) -> bool {

@@ -7,9 +7,10 @@ use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
 use std::os::unix::fs::FileTypeExt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use clap::ValueEnum;
+use parking_lot::Mutex;
 use shoal_cli::compression::{HEAD_BYTES, decompress_head, detect_format};
 use shoal_formats::csv::{CsvOptions, RecordFit, SniffedHeader, first_records};
 use shoal_host::SystemFiles;
@@ -74,7 +75,7 @@ impl Pipes {
     /// Spools a pipe to a file on first use, and returns the file's path.
     fn take(&self, table: &str) -> Result<PathBuf> {
         let name = if is_stdin(table) { STDIN[0] } else { table };
-        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = self.taken.lock();
         if let Some(path) = taken.get(name) {
             return Ok(path.clone());
         }

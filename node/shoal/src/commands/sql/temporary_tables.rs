@@ -9,8 +9,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use shoal_cli::answer::{OutputFormat, RowFormat, Sink};
 use shoal_cli::failure::Failure;
 use shoal_cli::random;
@@ -262,10 +262,10 @@ impl TemporaryTables {
     }
 
     fn saved(&self) -> MutexGuard<'_, Vec<SavedNames>> {
-        self.saved.lock().unwrap_or_else(PoisonError::into_inner)
+        self.saved.lock()
     }
 
     fn tables(&self) -> MutexGuard<'_, BTreeMap<String, TableRows>> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tables.lock()
     }
 }

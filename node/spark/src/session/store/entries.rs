@@ -19,7 +19,6 @@ use super::writer::Entries;
 use crate::answer::LocalTable;
 use crate::cache::{AdoptedRows, Fingerprint, StoredCache};
 use crate::listings::Listing;
-use crate::lock;
 use crate::repeats::CommandProgress;
 use crate::session::first_views::FoundView;
 use crate::session::{ChargedValue, FindingKey, Session, SessionState};
@@ -116,7 +115,7 @@ impl<'a> Snapshot<'a> {
 impl Session {
     pub(super) fn with_snapshot<T>(&self, look: impl FnOnce(Snapshot<'_>) -> T) -> T {
         let queries = self.operations.streams.to_stored();
-        let (state, global_views) = (self.state(), lock(&self.global_views));
+        let (state, global_views) = (self.state(), self.global_views.lock());
         // All fields are named, so that a new one leads its author here.
         let SessionState {
             config,
@@ -201,7 +200,7 @@ impl Session {
                     let view = memory.hold_as(stamp, view, bytes)?;
                     match place {
                         ViewPlace::Session(name) => drop(state.views.insert(name, view)),
-                        ViewPlace::Global(name) => drop(lock(&self.global_views).insert(name, view)),
+                        ViewPlace::Global(name) => drop(self.global_views.lock().insert(name, view)),
                         ViewPlace::Retired => state.first_views.retired.push_back(view),
                     }
                 }

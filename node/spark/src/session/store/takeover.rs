@@ -9,7 +9,6 @@ use super::plans::with_deep_stack;
 use super::sealing::{seal, unseal};
 use super::writer::{Entries, Head, Part, keys_of};
 use super::{SessionStore, Standing, moved, patiently};
-use crate::lock;
 use crate::session::Session;
 use crate::session::registry::{session_ended, session_lost};
 
@@ -51,7 +50,7 @@ impl Session {
         let (peer, standing) = (store.peer.clone(), store.standing.clone());
         let session = Arc::new(self);
         with_deep_stack(|| session.restore(&peer, entries))?;
-        *lock(&standing) = Standing::Held;
+        *standing.lock() = Standing::Held;
         Ok(session)
     }
 }

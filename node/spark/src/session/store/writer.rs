@@ -15,7 +15,6 @@ use uuid::Uuid;
 use super::plans::with_deep_stack;
 use super::sealing::seal;
 use super::{EntryKey, SessionStore, Standing, may_pass, moved, patiently};
-use crate::lock;
 use crate::session::Session;
 
 /// Entries of this size together become a part, and so does a single one.
@@ -65,7 +64,7 @@ impl Session {
     pub(super) async fn write_changes(&self) -> Result<()> {
         let Some(store) = &self.store else { return Ok(()) };
         let mut written = store.written.lock().await;
-        match *lock(&store.standing) {
+        match *store.standing.lock() {
             Standing::Held => {}
             Standing::Ended => return Ok(()),
             Standing::Opening | Standing::Moved(_) => return Err(moved()),
@@ -159,7 +158,7 @@ impl SessionStore {
         let written = self.written.lock().await;
         if let Some(version) = self.own_version().await? {
             self.record.remove(version).await?;
-            *lock(&self.standing) = Standing::Ended;
+            *self.standing.lock() = Standing::Ended;
             self.remove_parts(written.parts.iter());
         }
         Ok(())

@@ -1,10 +1,10 @@
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
 use arrow::array::{AsArray, Int64Array, RecordBatch};
 use arrow::datatypes::{DataType, Field, Int64Type, Schema};
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
+use parking_lot::Mutex;
 use shoal_ports::TaskIo;
 use shoal_types::{ChunkId, JobId, OutputId, PeerId, Result, StageId, TaskId};
 use tempfile::TempDir;
@@ -35,7 +35,7 @@ impl TaskIo for Holders {
         ids: Vec<OutputId>,
         bucket: u32,
     ) -> BoxFuture<'static, Result<FrameStream>> {
-        *self.flows.lock().unwrap().entry(holder).or_default() += 1;
+        *self.flows.lock().entry(holder).or_default() += 1;
         let mut frames = Vec::new();
         for (at, id) in ids.into_iter().enumerate() {
             frames.extend((at > 0).then(|| Ok(Bytes::new())));
@@ -94,7 +94,7 @@ async fn numbers(batches: BatchStream) -> DfResult<Vec<i64>> {
 }
 
 fn flows_of(holders: &Holders) -> Vec<usize> {
-    std::mem::take(&mut *holders.flows.lock().unwrap()).into_values().collect()
+    std::mem::take(&mut *holders.flows.lock()).into_values().collect()
 }
 
 #[tokio::test]

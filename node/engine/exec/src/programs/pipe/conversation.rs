@@ -1,7 +1,7 @@
 //! Sends one partition to a program, and reads its answer at the same time.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arrow::array::{ArrayRef, BooleanArray, RecordBatch, RecordBatchOptions};
 use arrow::buffer::Buffer;
@@ -14,6 +14,7 @@ use bytes::Bytes;
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::SendableRecordBatchStream;
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::{Mutex, MutexGuard};
 use shoal_arrow::error::external;
 use shoal_ports::{ByteStream, Program};
 use shoal_types::{Error, ProgramLimits, Result};
@@ -170,7 +171,7 @@ impl Conversation {
     }
 
     fn waiting(&self) -> MutexGuard<'_, VecDeque<RecordBatch>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     fn failure(&self, error: Error) -> DataFusionError {

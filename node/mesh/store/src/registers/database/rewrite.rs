@@ -4,8 +4,8 @@
 //! neither, and none of the damage that is in them.
 
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 
 use bytes::Bytes;
 use redb::{ReadableDatabase, ReadableTable};
@@ -85,7 +85,7 @@ impl Database {
     /// Both files are closed for the rename, as Windows demands.
     fn replace_by(&self, OpenDatabase { redb, checksums }: OpenDatabase) -> Result<()> {
         guarded(|| Ok(redb.close()?)).map_err(|error| self.copy_failure(error))?;
-        let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open.write();
         // Closing writes to the old file, which may be damaged or on a full disk.
         let _ = guarded(|| Ok(open.take().map(|old| old.redb.close())));
         self.disk.rename(NEW_FILE, FILE).map_err(|error| self.copy_failure(error.into()))?;

@@ -4,15 +4,15 @@ use std::io::{self, ErrorKind};
 
 use shoal_types::Result;
 
-use super::{Journal, lock};
+use super::Journal;
 use crate::registers::log;
 
 impl Journal {
     /// Moves all rows to the database, so that the next start needs no log.
     pub(in crate::registers) fn seal(&self) -> Result<()> {
-        let _one = lock(&self.checkpointer);
+        let _one = self.checkpointer.lock();
         let emptied = self.finish_checkpoint().and_then(|()| self.checkpoint_if_at_least(0));
-        let writer = lock(&self.writer);
+        let writer = self.writer.lock();
         if writer.log.bytes() == 0 {
             self.ends.clear(writer.log.generation);
         }
@@ -22,14 +22,14 @@ impl Journal {
 
     /// Empties the logs and shortens the database, if rows have gone since that was last done.
     pub(in crate::registers) fn compact(&self) -> Result<()> {
-        let _one = lock(&self.checkpointer);
+        let _one = self.checkpointer.lock();
         self.empty_logs()?;
         self.database.compact()
     }
 
     /// Removes the values that have been replaced or removed from all files.
     pub(in crate::registers) fn erase(&self) -> Result<()> {
-        let _one = lock(&self.checkpointer);
+        let _one = self.checkpointer.lock();
         self.empty_logs()?;
         if self.database.has_dead_values() { self.rewrite_database() } else { Ok(()) }
     }
@@ -40,7 +40,7 @@ impl Journal {
     pub(in crate::registers) fn scrub(&self) -> Result<bool> {
         self.database.trustworthy()?;
         let database = self.scrub_database();
-        let _one = lock(&self.checkpointer);
+        let _one = self.checkpointer.lock();
         let log = self.scrub_log();
         if let Err(error) = &database {
             tracing::warn!(%error, "the database of the registers is damaged, and is being rewritten");
@@ -54,7 +54,7 @@ impl Journal {
     }
 
     fn repair_ends(&self) -> Result<bool> {
-        let writer = lock(&self.writer);
+        let writer = self.writer.lock();
         let is_repaired = self.ends.repair(&*self.disk, writer.log.end());
         is_repaired.map_err(|error| self.health.error("cannot verify the file registers.end", &error))
     }
@@ -64,7 +64,7 @@ impl Journal {
         while let Some(offset) = next {
             next = self.database.scrub(offset).or_else(|_| {
                 // A checkpoint may have been writing there.
-                let _one = lock(&self.checkpointer);
+                let _one = self.checkpointer.lock();
                 self.database.scrub(offset)
             })?;
         }
@@ -72,7 +72,7 @@ impl Journal {
     }
 
     fn scrub_log(&self) -> io::Result<()> {
-        let writer = lock(&self.writer);
+        let writer = self.writer.lock();
         let (end, [name, spare]) = (writer.log.end(), writer.names);
         self.disk.open(spare, false)?;
         let found = log::read(&*self.disk.open(name, false)?, 0)?;
@@ -91,14 +91,14 @@ impl Journal {
     fn empty_logs(&self) -> Result<()> {
         let complain = |error| self.health.error("cannot empty a log of the registers", &error);
         self.finish_checkpoint()?;
-        let names = lock(&self.writer).names;
+        let names = self.writer.lock().names;
         for name in names.into_iter().rev() {
             // Opened again, since the file may have been deleted.
             let spare = self.disk.open(name, true).map_err(complain)?;
             self.disk.sync_dir("").map_err(complain)?;
-            lock(&self.writer).spare = spare;
+            self.writer.lock().spare = spare;
             self.checkpoint_if_at_least(0)?;
-            log::shorten(&*lock(&self.writer).spare).map_err(complain)?;
+            log::shorten(&*self.writer.lock().spare).map_err(complain)?;
         }
         Ok(())
     }

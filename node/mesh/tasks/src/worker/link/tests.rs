@@ -105,6 +105,6 @@ proptest! {
                 drop((wire::decode::<Call>(&message), wire::decode::<Callback>(&message)));
             }
         }
-        prop_assert!(link.is_closed() && lock(&link.0).channels.is_empty());
+        prop_assert!(link.is_closed() && link.0.lock().channels.is_empty());
     }
 }

@@ -10,10 +10,10 @@ use shoal_messages::{Request, Response};
 use shoal_types::{PeerId, Result};
 
 use super::estimate::{Company, Sample};
+use crate::common::ServiceFuture;
 use crate::common::background::record_round;
 use crate::common::fault_injection::InjectedMemberBug;
 use crate::common::node::Node;
-use crate::common::{ServiceFuture, lock};
 
 /// The other members that one round asks, in a mesh of any size.
 const SAMPLES_MAX: usize = 8;
@@ -72,7 +72,7 @@ impl Node {
 
     fn is_clock_check_due(&self) -> bool {
         self.time.read(|estimate| estimate.needs_samples())
-            && Some(self.members.version()) != *lock(&self.time.unanswered_at)
+            && Some(self.members.version()) != *self.time.unanswered_at.lock()
     }
 
     fn check_clock_now(&self) -> ServiceFuture<'_, bool> {
@@ -85,7 +85,7 @@ impl Node {
                 // A peer that has just started reaches members before its failure detector knows them.
                 let absent = if sources.live.len() < 2 { &sources.absent[..] } else { &[] };
                 let has_answer = self.sample_clocks(&sources, absent).await;
-                *lock(&self.time.unanswered_at) = (!has_answer).then_some(members);
+                *self.time.unanswered_at.lock() = (!has_answer).then_some(members);
             }
             self.time.read(|estimate| estimate.steps) != steps
         })

@@ -7,7 +7,6 @@ use shoal_types::{PeerId, Result};
 
 use super::WITNESSES;
 use crate::common::fault_injection::InjectedMemberBug;
-use crate::common::lock;
 use crate::common::shutdown::StopReason;
 use crate::consensus::Consensus;
 use crate::consensus::witness_note::{HistoryVerdict, divergence, refusal};
@@ -45,7 +44,7 @@ impl Consensus {
         if let Some(link) = self.witnesses.link(from).filter(|_| agrees && is_member) {
             link.agrees.store(true, Relaxed);
         }
-        let history = lock(&self.witnesses.note).history.clone();
+        let history = self.witnesses.note.lock().history.clone();
         Response::Witness { seen: self.mark_of(from), alive, history, uptime_ms: self.uptime_ms() }
     }
 
@@ -55,7 +54,7 @@ impl Consensus {
         let link = self.witnesses.link(peer);
         // A mark that arrives during the call may be later than the history in the reply.
         let known = self.mark_of(peer);
-        let history = lock(&self.witnesses.note).history.clone();
+        let history = self.witnesses.note.lock().history.clone();
         let reported = history.last();
         let call =
             Request::Witness { history, witnesses: witnesses.to_vec(), seen: known, uptime_ms: self.uptime_ms() };
@@ -68,14 +67,14 @@ impl Consensus {
         }
         if let Some(link) = link {
             link.agrees.store(true, Relaxed);
-            *lock(&link.reported) = reported;
+            *link.reported.lock() = reported;
         }
         Ok(alive)
     }
 
     /// The latest mark that this peer has seen of another. Only members testify.
     pub(super) fn mark_of(&self, peer: PeerId) -> Option<PromiseMark> {
-        let mark = lock(&self.witnesses.note).seen.get(&peer).copied();
+        let mark = self.witnesses.note.lock().seen.get(&peer).copied();
         mark.filter(|_| self.is_member(self.me))
     }
 
@@ -88,7 +87,7 @@ impl Consensus {
         if self.has_member_bug(InjectedMemberBug::IgnoresWitnesses) {
             return true;
         }
-        let we_lack = theirs.seen.is_some_and(|mark| !lock(&self.witnesses.note).history.contains(mark));
+        let we_lack = theirs.seen.is_some_and(|mark| !self.witnesses.note.lock().history.contains(mark));
         let they_lack = known.is_some_and(|mark| !theirs.history.contains(mark));
         match (we_lack, they_lack) {
             (false, false) => self.remember_mark(peer, theirs.history),
@@ -103,7 +102,7 @@ impl Consensus {
     fn remember_mark(&self, peer: PeerId, history: &PromiseHistory) {
         let Some(layout) = self.layout().filter(|layout| layout.involves(self.me)) else { return };
         let Some(last) = history.last() else { return };
-        let seen = &mut lock(&self.witnesses.note).seen;
+        let seen = &mut self.witnesses.note.lock().seen;
         match seen.get(&peer) {
             Some(before) if *before == last || !history.contains(*before) => return,
             Some(_) => {}
@@ -136,8 +135,8 @@ impl Consensus {
         if !self.witnesses.stop_voting(&refusal(self.me)) {
             return;
         }
-        lock(&self.witnesses.note).refused = Some(self.me);
-        let note = lock(&self.witnesses.note).clone();
+        self.witnesses.note.lock().refused = Some(self.me);
+        let note = self.witnesses.note.lock().clone();
         let verdict = HistoryVerdict { witness: Some(self.describe_member(witness)) };
         let node = self.node.clone();
         self.ports.spawner.blocking(Box::new(move || {

@@ -1,15 +1,16 @@
 //! Remembers over which links histories were compared. Each new link may lead to another copy of a member.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
 
+use parking_lot::Mutex;
 use shoal_messages::PromiseMark;
 use shoal_types::{PeerId, PeerInfo, PeerMap, Result};
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::Witnesses;
-use crate::common::{ServiceFuture, lock};
+use crate::common::ServiceFuture;
 use crate::consensus::Consensus;
 
 /// What is known of the process at the other end of one link.
@@ -42,7 +43,7 @@ impl Link {
 
 impl Witnesses {
     pub(super) fn link(&self, peer: PeerId) -> Option<Arc<Link>> {
-        let Links { all, used } = &mut *lock(&self.links);
+        let Links { all, used } = &mut *self.links.lock();
         let info = all.get(&peer)?;
         Some(used.entry(peer).or_insert_with(|| Arc::new(Link::new(info.clone()))).clone())
     }
@@ -50,10 +51,10 @@ impl Witnesses {
     /// The peers to report to: witnesses get each mark, and other members that ask this peer get one of each run.
     /// A witness without a link is among them.
     pub(super) fn peers_without(&self, last: PromiseMark, witnesses: &[PeerId]) -> BTreeSet<PeerId> {
-        let links = lock(&self.links);
-        let lacks_mark = |peer: &PeerId| links.used.get(peer).is_none_or(|link| *lock(&link.reported) != Some(last));
+        let links = self.links.lock();
+        let lacks_mark = |peer: &PeerId| links.used.get(peer).is_none_or(|link| *link.reported.lock() != Some(last));
         let lacks_run =
-            |link: &Link| link.has_asked.load(Relaxed) && lock(&link.reported).is_none_or(|mark| mark.run != last.run);
+            |link: &Link| link.has_asked.load(Relaxed) && link.reported.lock().is_none_or(|mark| mark.run != last.run);
         let others = links.used.iter().filter(|(_, link)| lacks_run(link)).map(|(peer, _)| *peer);
         witnesses.iter().copied().filter(lacks_mark).chain(others).collect()
     }
@@ -69,7 +70,7 @@ impl Witnesses {
 impl Consensus {
     /// Notes a new link. It must be called before any request that arrives over that link is served.
     pub fn note_link(&self, peer: PeerId, info: &Arc<PeerInfo>) {
-        let links = &mut *lock(&self.witnesses.links);
+        let links = &mut *self.witnesses.links.lock();
         // A direct link that replaces a route leads to the same process.
         if links.all.insert(peer, info.clone()).is_some_and(|before| before != *info) {
             self.witnesses.reset_link(links, peer);
@@ -78,7 +79,7 @@ impl Consensus {
 
     /// Notes that a link has closed.
     pub fn forget_link(&self, peer: PeerId) {
-        let links = &mut *lock(&self.witnesses.links);
+        let links = &mut *self.witnesses.links.lock();
         links.all.swap_remove(&peer);
         self.witnesses.reset_link(links, peer);
     }

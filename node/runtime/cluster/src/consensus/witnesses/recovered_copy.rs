@@ -3,13 +3,12 @@
 use shoal_messages::{Request, Response};
 use shoal_types::{PeerId, Result};
 
-use crate::common::lock;
 use crate::consensus::Consensus;
 
 impl Consensus {
     /// Answers [`Request::History`].
     pub fn tell_history(&self) -> Response {
-        Response::History(lock(&self.witnesses.note).history.clone())
+        Response::History(self.witnesses.note.lock().history.clone())
     }
 
     /// Checks the sender of a recovery's record. A true survivor has every mark that this peer has seen of it.

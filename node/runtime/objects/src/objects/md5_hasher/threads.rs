@@ -4,11 +4,11 @@
 //! for each and takes less than half the processor time.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::channel::oneshot;
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_cluster::common::node::Node;
 
 use super::digest::{LANES, Md5, update_together};
@@ -51,7 +51,7 @@ impl Md5Threads {
 
     /// Leaves a turn to the running threads, or returns it for a new one.
     fn join(&self, turn: HashingTurn, spare_cores: usize) -> Option<HashingTurn> {
-        let mut schedule = lock(&self.0);
+        let mut schedule = self.0.lock();
         schedule.turns += 1;
         if schedule.threads < spare_cores || schedule.turns > schedule.threads * LANES {
             schedule.threads += 1;
@@ -83,7 +83,7 @@ impl Md5Threads {
 
     /// Fills a thread's free lanes, and returns whether it got a turn. A thread without any is counted out.
     fn refill(&self, turns: &mut Vec<HashingTurn>, finished: usize) -> bool {
-        let mut schedule = lock(&self.0);
+        let mut schedule = self.0.lock();
         let joining = schedule.waiting.len().min(LANES - turns.len());
         turns.extend(schedule.waiting.drain(..joining));
         schedule.turns -= finished;
@@ -132,7 +132,7 @@ mod tests {
             for (mut hashed, expected) in results {
                 assert_eq!(hashed.try_recv().unwrap().unwrap().finalize(), expected, "{uploads} uploads");
             }
-            let schedule = lock(&threads.0);
+            let schedule = threads.0.lock();
             assert_eq!((schedule.threads, schedule.turns), (0, 0));
         }
     }

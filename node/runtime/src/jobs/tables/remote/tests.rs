@@ -53,7 +53,7 @@ impl Lake {
 
     /// Everything in the store, hidden or not, as `name=content`.
     fn content(&self) -> Vec<String> {
-        let files = lock(&self.stores.files);
+        let files = self.stores.files.lock();
         files.iter().map(|(url, bytes)| format!("{}={}", &url[OUT.len() + 1..], bytes.escape_ascii())).collect()
     }
 
@@ -96,7 +96,7 @@ async fn bytes_are_requested_once_and_two_versions_never_mix() {
     for _ in 0..2 {
         assert_eq!(lake.remote.read(&old, 0..3).await.unwrap().0, "old");
     }
-    assert_eq!(*lock(&lake.remote.traffic), RemoteStats { requests: 2, read_bytes: 3, written_bytes: 0 });
+    assert_eq!(*lake.remote.traffic.lock(), RemoteStats { requests: 2, read_bytes: 3, written_bytes: 0 });
     lake.stores.put(url, "new new").unwrap();
     assert_eq!(lake.remote.read(&old, 0..7).await, Err(old.changed()));
     assert_eq!(lake.remote.read(&lake.file(url).await, 0..7).await.unwrap().0, "new new");
@@ -123,9 +123,9 @@ async fn only_the_accepted_attempts_are_published_however_often() {
 async fn a_part_of_an_output_is_refused_until_an_attempt_completes_it() {
     let lake = Lake::new();
     let (ours, theirs) = (lake.stage(JOB, &["a=1", "b=2"]).await, lake.stage(OTHER_JOB, &["a=3", "b=4"]).await);
-    *lock(&lake.stores.broken) = format!("{OUT}/b");
+    *lake.stores.broken.lock() = format!("{OUT}/b");
     assert!(lake.publish(JOB, &ours, false).await.is_err());
-    lock(&lake.stores.broken).clear();
+    lake.stores.broken.lock().clear();
     for url in [OUT, "s3://b/out/*", "s3://b/**"] {
         assert!(lake.names(url).await.unwrap_err().to_string().contains("only a part"), "{url}");
     }

@@ -1,7 +1,7 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use shoal_remote::{Allowed, Remote, RemoteConfig};
 
 use super::*;
@@ -23,7 +23,7 @@ fn store(rule: PutRule) -> (BackupFolder, Arc<Mutex<Vec<bool>>>) {
             // Each test writes files of one byte.
             reader.read_exact(&mut [0]).unwrap();
             let has_checksum = head.iter().any(|line| line.starts_with("x-amz-checksum-sha256:"));
-            recorded.lock().unwrap().push(has_checksum);
+            recorded.lock().push(has_checksum);
             let (status, code) = rule(head[0].split(' ').nth(1).unwrap(), has_checksum);
             let body = format!("<Error><Code>{code}</Code></Error>");
             let headers = format!("connection: close\r\netag: \"1\"\r\ncontent-length: {}", body.len());
@@ -45,7 +45,7 @@ async fn a_bucket_with_object_lock_gets_checksums_after_its_first_refusal() {
         let (folder, checksums) = store(rule);
         folder.write("first", "x".into()).await.unwrap();
         folder.write("second", "x".into()).await.unwrap();
-        assert_eq!(*checksums.lock().unwrap(), [false, true, true]);
+        assert_eq!(*checksums.lock(), [false, true, true]);
     }
 }
 
@@ -59,7 +59,7 @@ async fn a_store_that_refuses_a_write_for_another_reason_gets_no_further_checksu
     let refusal = folder.write("bad", "x".into()).await.unwrap_err();
     assert!(format!("{refusal:?}").contains("InvalidRequest"), "{refusal:?}");
     folder.write("good", "x".into()).await.unwrap();
-    assert_eq!(*checksums.lock().unwrap(), [false, true, false]);
+    assert_eq!(*checksums.lock(), [false, true, false]);
 }
 
 #[tokio::test]

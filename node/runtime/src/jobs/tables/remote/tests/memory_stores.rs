@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
-use shoal_cluster::common::lock;
+use parking_lot::Mutex;
 use shoal_ports::{ByteStream, Compute, Cutter, FrameStream, Planning, RemoteFolder, RemoteStores, TaskIo};
 use shoal_types::{
     Error, Format, JobId, JobPlan, OutputId, Query, RemoteFile, RemoteStats, Result, TaskReport, TaskSpec,
@@ -22,20 +22,20 @@ pub(super) struct MemoryStores {
 
 impl MemoryStores {
     pub(super) fn put(&self, url: &str, content: impl Into<Bytes>) -> Result<RemoteFile> {
-        if *lock(&self.broken) == url {
+        if *self.broken.lock() == url {
             return Err(Error::invalid("the store is down", ""));
         }
         let content = content.into();
-        lock(&self.files).insert(url.to_owned(), content.clone());
+        self.files.lock().insert(url.to_owned(), content.clone());
         Ok(describe(url, &content))
     }
 
     fn find(&self, url: &str) -> Option<(RemoteFile, Bytes)> {
-        lock(&self.files).get(url).map(|content| (describe(url, content), content.clone()))
+        self.files.lock().get(url).map(|content| (describe(url, content), content.clone()))
     }
 
     fn below(&self, folder: &str) -> Vec<RemoteFile> {
-        let (files, prefix) = (lock(&self.files), format!("{}/", folder.trim_end_matches('/')));
+        let (files, prefix) = (self.files.lock(), format!("{}/", folder.trim_end_matches('/')));
         files.iter().filter(|(url, _)| url.starts_with(&prefix)).map(|(url, content)| describe(url, content)).collect()
     }
 }
@@ -101,7 +101,7 @@ impl RemoteStores for MemoryStores {
     }
 
     fn delete(&self, url: &str) -> BoxFuture<'static, Result<()>> {
-        lock(&self.files).remove(url);
+        self.files.lock().remove(url);
         ready(Ok(())).boxed()
     }
 
