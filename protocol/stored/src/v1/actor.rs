@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use shoal_types::{BuildRule, RustJob};
 
 use super::error::Error;
 use super::job::ProgramNeeds;
@@ -152,26 +153,26 @@ struct JobRequest {
 }
 
 #[derive(Serialize, Deserialize)]
-#[serde(try_from = "StoredJobSpec")]
+#[serde(from = "StoredJobSpec")]
 enum JobSpec {
     Sql { text: String, params: Option<String> },
     Script(String),
-    Task(shoal_types::RustJob),
+    Task(RustJob),
     Function(Bytes),
 }
 
-impl TryFrom<StoredJobSpec> for JobSpec {
-    type Error = &'static str;
-
-    fn try_from(spec: StoredJobSpec) -> Result<Self, Self::Error> {
-        Ok(match spec {
+impl From<StoredJobSpec> for JobSpec {
+    fn from(spec: StoredJobSpec) -> Self {
+        match spec {
             StoredJobSpec::Sql { text, params } => Self::Sql { text, params },
             StoredJobSpec::Script(text) => Self::Script(text),
             StoredJobSpec::Task { front_end, request, title } => {
-                Self::Task(super::rust_job::upgrade(&front_end, &request, &title).ok_or("a job names no task")?)
+                let job = super::rust_job::upgrade(&front_end, &request, &title);
+                // A malformed name fails that job when it starts. The actor's state still opens.
+                Self::Task(job.unwrap_or(RustJob { title, task: front_end, version: 0, builds: BuildRule::Any, request }))
             }
             StoredJobSpec::Function(function) => Self::Function(function),
-        })
+        }
     }
 }
 
