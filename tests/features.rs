@@ -36,7 +36,7 @@ fn the_first_command_builds_no_engine_and_nothing_that_the_binary_builds_again()
             )
         })
         .collect();
-    assert!(differing.is_empty(), "give these the binary's features in node/mesh/features:\n{}", differing.join("\n"));
+    assert!(differing.is_empty(), "give these the binary's features in node/sdk/features:\n{}", differing.join("\n"));
 }
 
 #[test]

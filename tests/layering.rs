@@ -362,7 +362,7 @@ const ONLY: [(&str, &[&str]); 6] = [
 
 /// The crates that hold the modules of a peer, each with its folder in `node/`.
 const PEER_CRATES: [(&str, &str); 3] =
-    [("cluster", "runtime/cluster"), ("objects", "runtime/objects"), ("runtime", "runtime")];
+    [("cluster", "peer/cluster"), ("objects", "peer/objects"), ("runtime", "peer/runtime")];
 
 /// Each module of a peer, and which others it may use. A module uses only modules
 /// above it, so that it can be read, tested and changed with those alone.
@@ -544,7 +544,7 @@ fn every_module_of_a_peer_uses_only_those_that_it_may() {
 
 #[test]
 fn the_parts_of_jobs_import_in_one_direction() {
-    let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../runtime/src/jobs"));
+    let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../peer/runtime/src/jobs"));
     let level_of = |part: &str| JOB_PARTS.iter().position(|known| *known == part);
     for file in sources(root) {
         let path = file.strip_prefix(root).unwrap().to_string_lossy().into_owned();

@@ -43,7 +43,7 @@ fn an_old_and_a_new_processor_compute_the_same_bits() {
     }
 }
 
-/// Define a function that this finds in `node/engine/functions/src/c_math.rs`.
+/// Define a function that this finds in `node/sql/functions/src/c_math.rs`.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 #[test]
 fn the_binary_takes_no_inexact_function_from_the_system() {

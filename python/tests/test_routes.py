@@ -18,7 +18,7 @@ from shoal._named_actors.parts import encode_parts
 
 from .secure_mesh import Peer, attempt, send, start_mesh
 
-ROUTER = Path(__file__).parents[2] / "node/gateway/src/routes.rs"
+ROUTER = Path(__file__).parents[2] / "node/servers/gateway/src/routes.rs"
 
 #: The keys that are valid, with their options. The rows use the bucket `b`.
 KEYS = {

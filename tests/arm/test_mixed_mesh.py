@@ -12,7 +12,7 @@ import pytest
 from harness import Shoal
 from key_table import KEYS
 
-TPCH_QUERIES = Path(__file__).parents[2] / "node/engine/queries/tpch"
+TPCH_QUERIES = Path(__file__).parents[2] / "node/sql/engine/queries/tpch"
 
 #: Each peer computes the NaN of its own processor, in every third row.
 NANS = "WITH t AS (SELECT id, k_int8 AS k, (id % 3 * id)::DOUBLE / (id % 3)::DOUBLE AS x FROM 'keys/') "

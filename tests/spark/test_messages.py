@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-FOLDER = Path(__file__).parents[2] / "node" / "spark" / "protocol" / "src" / "messages"
+FOLDER = Path(__file__).parents[2] / "node" / "spark" / "spark-protocol" / "src" / "messages"
 
 #: Our names for messages whose own would hide a type of Rust.
 RENAMED = {"text": "string"}

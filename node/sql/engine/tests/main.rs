@@ -28,7 +28,7 @@ mod pivots;
 mod read_committed;
 mod records;
 mod repeated;
-#[path = "../../../simulations/src/seeds.rs"]
+#[path = "../../../../simulations/src/seeds.rs"]
 #[allow(dead_code, reason = "these tests need one of its functions")]
 mod seeds;
 mod several;

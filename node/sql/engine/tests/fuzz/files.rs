@@ -99,7 +99,7 @@ pub(super) fn orc(bytes: &[u8]) {
 }
 
 pub(super) fn orc_seeds() -> Vec<Vec<u8>> {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/spark/orc");
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/spark/orc");
     ["none", "version-0", "lzo"].map(|name| std::fs::read(format!("{folder}/{name}.orc")).unwrap()).into()
 }
 

@@ -2,7 +2,7 @@
 
 mod ageing;
 mod live_store;
-#[path = "../delta/src/tests/memory_store.rs"]
+#[path = "../../delta/src/tests/memory_store.rs"]
 #[allow(dead_code, reason = "only the tests of the log make the store fail")]
 mod memory_store;
 

@@ -8,7 +8,7 @@ use shoal_sql::Session;
 
 use super::mesh::Mesh;
 
-const ARCHIVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/formats-0.6.0.tar.gz");
+const ARCHIVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/released/formats-0.6.0.tar.gz");
 
 const SUMMARY: &str = "SELECT min(day), sum(kg), max(n), arg_max(id, sent), count(DISTINCT day) FROM T WHERE id < 4";
 const SUMMED: [&str; 1] = ["2025-12-01,1253.0,100,2,2"];

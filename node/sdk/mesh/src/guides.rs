@@ -1,0 +1,16 @@
+//! Compiles the examples of the manual as documentation tests.
+
+#[doc = include_str!("../../../../docs/guides/rust/actors.md")]
+mod actors {}
+
+#[doc = include_str!("../../../../docs/guides/rust/iteration.md")]
+mod iteration {}
+
+#[doc = include_str!("../../../../docs/guides/rust/pipelines.md")]
+mod pipelines {}
+
+#[doc = include_str!("../../../../docs/guides/rust/shipping.md")]
+mod shipping {}
+
+#[doc = include_str!("../../../../docs/guides/rust/tasks.md")]
+mod tasks {}
