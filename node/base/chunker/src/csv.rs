@@ -2,7 +2,7 @@
 
 use super::limits::CutLimits;
 use super::scan::{BoundaryRule, BoundaryScan, FindCut};
-use crate::delimiter::{HEAD_BYTES, separator};
+use shoal_text::csv::delimiter::{HEAD_BYTES, separator};
 
 /// Finds cuts in a CSV file, after sniffing the delimiter from its first bytes.
 pub(super) struct CsvScan {
@@ -38,7 +38,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::quotes::Quotes;
+    use shoal_text::csv::Quotes;
     use crate::scan::ends_record;
 
     proptest! {

@@ -17,9 +17,7 @@
 //! This crate is internal to Shoal and may change in any release.
 
 mod csv;
-pub mod delimiter;
 mod limits;
-pub mod quotes;
 mod records;
 mod scan;
 mod spool;
@@ -28,6 +26,7 @@ pub mod units;
 use std::sync::Arc;
 
 use shoal_ports::Cutter;
+use shoal_text::csv::delimiter;
 use shoal_types::Format;
 
 pub use limits::CutLimits;

@@ -3,7 +3,7 @@
 use memchr::{memchr, memrchr};
 
 use super::limits::CutLimits;
-use crate::quotes::Quotes;
+use shoal_text::csv::Quotes;
 
 /// The rule for where a record may end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -6,12 +6,10 @@
 //! ```
 
 mod columns;
-mod empties;
 mod header;
+mod lines;
 mod options;
 mod preamble;
-mod records;
-mod simple;
 mod sniffer;
 mod type_names;
 mod units;
@@ -22,10 +20,11 @@ use serde::{Deserialize, Serialize};
 pub use columns::{ParsedColumn, column};
 pub use options::ColumnRef;
 pub use options::CsvOptions;
-pub use records::{RecordFit, RecordParser, TextRecords, line_of};
-pub use shoal_chunker::delimiter::{HEAD_BYTES, separator};
-pub use shoal_chunker::quotes;
-pub use sniffer::{SniffError, SniffedHeader, first_records};
+pub use lines::line_of;
+use shoal_text::csv::Syntax;
+pub use shoal_text::csv::delimiter::{HEAD_BYTES, first_records, separator};
+pub use shoal_text::csv::{Quotes, RecordFit, RecordParser, STRAY_QUOTE, TextRecords};
+pub use sniffer::{SniffError, SniffedHeader};
 pub use type_names::sql_type;
 pub use values::{ValueFormats, shorten_value, type_name};
 
@@ -92,5 +91,23 @@ impl CsvDialect {
     #[inline]
     pub fn is_null(&self, text: &str) -> bool {
         text.is_empty() || self.nulls.iter().any(|null| null == text)
+    }
+
+    /// Whether a field is an empty string and not NULL: it is `""`, or its column has another text for NULL.
+    pub fn is_empty_text(&self, texts: &TextRecords<'_>, record: usize, at: usize) -> bool {
+        let ((text, is_quoted), width) = (texts.field_and_quoting(record, at), texts.width(record));
+        if !text.is_empty() || at >= width {
+            return false;
+        }
+        // Without a word for NULL, writers put `""` for it where the line would be blank.
+        let is_null = if self.nulls.is_empty() { width == 1 } else { self.nulls.iter().any(String::is_empty) };
+        is_quoted && !is_null || self.empty_text_columns.contains(&at)
+    }
+}
+
+impl From<&CsvDialect> for Syntax {
+    fn from(dialect: &CsvDialect) -> Self {
+        let CsvDialect { delimiter, quote, escape, comment, has_blank_rows, .. } = *dialect;
+        Self { delimiter, quote, escape, comment, has_blank_rows }
     }
 }

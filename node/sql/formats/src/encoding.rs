@@ -1,17 +1,13 @@
-//! Detects text encodings and transcodes them to UTF-8.
+//! Transcodes text to UTF-8.
 
 use arrow::error::ArrowError;
 use bytes::{Bytes, BytesMut};
-use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{DecoderResult, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{DecoderResult, UTF_8, UTF_16BE, UTF_16LE};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
-use shoal_chunker::delimiter::UTF_8_MARK;
-pub use shoal_chunker::delimiter::mark_bytes;
-use shoal_types::{Error, Result};
-
-/// UTF-16 without a byte order mark is detected from this many bytes.
-const LOOKED_AT_BYTES: usize = 1 << 10;
+pub use shoal_text::encoding::mark_bytes;
+use shoal_text::encoding::{UTF_8_MARK, detect, find, suggest};
+use shoal_types::Result;
 
 /// The character encoding of a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,62 +18,21 @@ pub enum Encoding {
     Other(String),
 }
 
-impl Encoding {
-    /// Looks an encoding up by any of its common names.
-    pub fn named(name: &str) -> Result<Self> {
-        let label = match name.trim().to_ascii_lowercase().replace('_', "-").as_str() {
-            "latin-1" | "latin 1" => "latin1".to_owned(),
-            "latin-9" => "iso-8859-15".to_owned(),
-            "ansi" => "windows-1252".to_owned(),
-            "utf-8-sig" | "utf8-sig" => "utf-8".to_owned(),
-            "utf16" | "utf-16le" | "utf16-le" => "utf-16le".to_owned(),
-            "utf16-be" => "utf-16be".to_owned(),
-            other => match other.strip_prefix("cp") {
-                Some("932") => "shift_jis".to_owned(),
-                Some("936") => "gbk".to_owned(),
-                Some("949") => "euc-kr".to_owned(),
-                Some("950") => "big5".to_owned(),
-                Some(page) if page.starts_with("125") => format!("windows-{page}"),
-                _ => other.to_owned(),
-            },
-        };
-        let unhyphened = || encoding_rs::Encoding::for_label(label.replace('-', "").as_bytes());
-        match encoding_rs::Encoding::for_label(label.as_bytes()).or_else(unhyphened) {
-            Some(found) if found == encoding_rs::UTF_8 => Ok(Self::Utf8),
-            Some(found) => Ok(Self::Other(found.name().to_owned())),
-            None => Err(Error::invalid(
-                format!("there is no encoding '{name}'"),
-                "for example 'utf-8', 'utf-16', 'latin-1', 'windows-1252', 'windows-1250', 'shift-jis', 'gb18030'",
-            )),
-        }
+impl From<&'static encoding_rs::Encoding> for Encoding {
+    fn from(encoding: &'static encoding_rs::Encoding) -> Self {
+        if encoding == UTF_8 { Self::Utf8 } else { Self::Other(encoding.name().to_owned()) }
     }
 }
 
-// The engine exports the type without these.
 impl Encoding {
+    /// Looks an encoding up by any of its common names.
+    pub fn named(name: &str) -> Result<Self> {
+        find(name).map(Self::from)
+    }
+
     /// Detects the encoding from a file's first bytes.
-    ///
-    /// UTF-16 is detected by its byte order mark, or by a zero in every other byte. Windows-1252, which includes
-    /// Latin-1, is detected by the letters that it would produce.
     pub fn of_bytes(head: &[u8]) -> Self {
-        let other = |encoding: &'static encoding_rs::Encoding| Self::Other(encoding.name().to_owned());
-        if head.starts_with(b"\xff\xfe") {
-            return other(UTF_16LE);
-        }
-        if head.starts_with(b"\xfe\xff") {
-            return other(UTF_16BE);
-        }
-        let first_bytes = &head[..head.len().min(LOOKED_AT_BYTES) & !1];
-        let zeros = |first: usize| first_bytes.iter().skip(first).step_by(2).filter(|byte| **byte == 0).count();
-        let (even, odd) = (zeros(0), zeros(1));
-        if first_bytes.len() >= 4 && odd * 4 > first_bytes.len() && even == 0 {
-            other(UTF_16LE)
-        } else if first_bytes.len() >= 4 && even * 4 > first_bytes.len() && odd == 0 {
-            other(UTF_16BE)
-        } else {
-            // Detection confuses the other encodings too often.
-            guess_encoding(head).filter(|seeming| *seeming == WINDOWS_1252).map_or(Self::Utf8, other)
-        }
+        detect(head).into()
     }
 
     /// Whether a part of the file that starts after a newline can be decoded alone.
@@ -154,31 +109,9 @@ impl Encoding {
     }
 }
 
-/// Guesses the encoding of a text that is not UTF-8. Returns `None` if it is UTF-8, perhaps with a few broken
-/// characters.
-fn guess_encoding(text: &[u8]) -> Option<&'static encoding_rs::Encoding> {
-    let (mut is_other, mut at) = (false, 0);
-    for chunk in text.utf8_chunks() {
-        if !chunk.valid().is_ascii() {
-            return None;
-        }
-        at += chunk.valid().len() + chunk.invalid().len();
-        // The last character may have been cut off.
-        let is_cut =
-            at == text.len() && std::str::from_utf8(chunk.invalid()).is_err_and(|error| error.error_len().is_none());
-        is_other |= !chunk.invalid().is_empty() && !is_cut;
-    }
-    let guess = || {
-        let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-        detector.feed(text, false);
-        detector.guess(None, Utf8Detection::Deny)
-    };
-    is_other.then(guess)
-}
-
 /// Builds a hint that shows how to give `function` the text's likely encoding.
 pub fn encoding_hint(function: &str, text: &[u8]) -> String {
-    let name = guess_encoding(text).unwrap_or(WINDOWS_1252).name().to_ascii_lowercase();
+    let name = suggest(text);
     format!("say how its characters are written; it looks like {function}('…', encoding => '{name}')")
 }
 
@@ -235,33 +168,5 @@ mod tests {
         check(Encoding::Utf8, &[UTF_8_MARK, TEXT.as_bytes()].concat(), TEXT).await;
         check(Encoding::named("latin-1").unwrap(), b"S\xfcd,30\n", TEXT).await;
         check(Encoding::named("CP1250").unwrap(), b"\x9elu\x9d", "žluť").await;
-    }
-
-    #[test]
-    fn texts_of_western_europe_are_recognised() {
-        let written = |name: &str, text: &str| {
-            encoding_rs::Encoding::for_label(name.as_bytes()).unwrap().encode(text).0.into_owned()
-        };
-        let western = Encoding::Other("windows-1252".into());
-        for text in ["name,city\nMüller,Köln\n", "id,name\n1,José\n", "a\nx – 5 €\n", "a\n20°C\n"] {
-            assert_eq!(Encoding::of_bytes(&written("windows-1252", text)), western, "{text}");
-            assert_eq!(Encoding::of_bytes(text.as_bytes()), Encoding::Utf8, "{text}");
-        }
-        let polish = written("windows-1250", "nazwa\nŁódź\nKraków\nGdańsk\n");
-        assert_eq!(Encoding::of_bytes(&polish), Encoding::Utf8);
-        assert!(encoding_hint("read_csv", &polish).contains("'windows-1250'"));
-        assert_eq!(Encoding::of_bytes("Grüße, \u{fffd}".as_bytes()), Encoding::Utf8);
-        assert_eq!(Encoding::of_bytes(b"Gr\xc3\xbc\xc3\x9fe and one \xfc\n"), Encoding::Utf8);
-        assert_eq!(Encoding::of_bytes(&"Süd".as_bytes()[..2]), Encoding::Utf8);
-    }
-
-    #[test]
-    fn encodings_have_the_names_that_people_know() {
-        for name in ["latin-1", "Latin1", "ISO-8859-1", "windows-1252", "cp1252", "ANSI"] {
-            assert_eq!(Encoding::named(name).unwrap(), Encoding::Other("windows-1252".into()), "{name}");
-        }
-        assert_eq!(Encoding::named("UTF8").unwrap(), Encoding::Utf8);
-        assert_eq!(Encoding::named("utf-16").unwrap(), Encoding::Other("UTF-16LE".into()));
-        assert!(matches!(Encoding::named("klingon"), Err(Error::Invalid { .. })));
     }
 }

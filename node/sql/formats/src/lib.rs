@@ -2,7 +2,7 @@
 //!
 //! A file must mean the same on every way in and out, so each rule is here once. The crate needs no DataFusion.
 //!
-//! - [`csv`] sniffs a dialect, splits records and parses values.
+//! - [`csv`] sniffs a dialect and parses values.
 //! - [`detection`] tells the format of rows that come without a name.
 //! - [`encoding`] detects the encoding of a text, and transcodes it.
 //! - [`hive`] writes and parses the names of partition folders.

@@ -4,6 +4,7 @@ use std::io::Read;
 use std::path::Path;
 
 use shoal_cli::failure::Failure;
+use shoal_text::encoding::{Encoding, mark_bytes};
 
 /// The lines of a file, without their line ends.
 #[derive(Debug, PartialEq, Eq)]
@@ -42,14 +43,9 @@ impl EachLines {
 
 /// Strips a byte order mark. Valid UTF-16 after one, as PowerShell writes it, becomes UTF-8.
 fn without_byte_order_mark(bytes: Vec<u8>) -> Vec<u8> {
-    let unit_of: fn([u8; 2]) -> u16 = match bytes.as_slice() {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        other => return other[shoal_formats::encoding::mark_bytes(other)..].to_vec(),
-    };
-    let units: Option<Vec<u16>> =
-        bytes[2..].chunks(2).map(|pair| <[u8; 2]>::try_from(pair).ok().map(unit_of)).collect();
-    units.and_then(|units| String::from_utf16(&units).ok()).map_or(bytes, String::into_bytes)
+    let Some((encoding, mark)) = Encoding::for_bom(&bytes) else { return bytes };
+    let text = encoding.decode_without_bom_handling_and_without_replacement(&bytes[mark..]);
+    text.as_deref().map_or(&bytes[mark_bytes(&bytes)..], str::as_bytes).to_vec()
 }
 
 #[cfg(test)]

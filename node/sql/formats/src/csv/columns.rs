@@ -11,7 +11,7 @@ use arrow::datatypes::{
 };
 use arrow::error::ArrowError;
 
-use super::records::TextRecords;
+use super::TextRecords;
 use super::{CsvDialect, values};
 
 /// A parsed column, or the first row whose value does not fit the column's type.
@@ -92,7 +92,7 @@ impl Fields<'_> {
         let mut builder = StringViewBuilder::with_capacity(self.rows.len());
         for row in self.rows {
             let text = self.get(*row);
-            builder.append_option(text.or_else(|| self.texts.is_empty_text(*row, self.at).then_some("")));
+            builder.append_option(text.or_else(|| self.dialect.is_empty_text(self.texts, *row, self.at).then_some("")));
         }
         builder.finish()
     }

@@ -1,9 +1,10 @@
 //! Finds the records among the lines that the preamble takes for comments or blank lines.
 
-use shoal_chunker::delimiter::{Preamble, line, mark_bytes};
+use shoal_text::csv::delimiter::{Preamble, common_width, line};
+use shoal_text::encoding::mark_bytes;
 
 use super::header::{FirstRecord, judge_first_record};
-use super::sniffer::{common_width, read, str_of};
+use super::sniffer::{read, str_of};
 use super::{CsvDialect, CsvOptions, SniffError, shorten_value};
 
 /// A header that begins with `#` is searched for in this many lines.

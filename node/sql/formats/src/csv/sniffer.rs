@@ -3,12 +3,12 @@
 use std::collections::HashSet;
 
 use arrow::datatypes::DataType;
-use shoal_chunker::delimiter::{HEAD_BYTES, Preamble, RECORDS_MAX, guess_delimiter, most_common_width, separator};
+use shoal_text::csv::delimiter::{HEAD_BYTES, Preamble, common_width, first_records, guess_delimiter, is_spaced, separator};
 use shoal_types::Format;
 
 use super::header::{Cells, FirstRecord, judge_first_record};
 use super::preamble::{first_record_offset, first_row_offset};
-use super::quotes::Quotes;
+use super::Quotes;
 use super::units::UnitLines;
 use super::values::{DecimalMark, float, holds, may_be_thousands, widen_to_hold};
 use super::{CsvDialect, CsvOptions, RecordParser, ValueFormats, shorten_value};
@@ -180,16 +180,6 @@ fn unit_lines(records: &RecordParser, dialect: &CsvDialect, told: &CsvOptions) -
     })
 }
 
-/// Parses the first records, leaving out a truncated one.
-pub fn first_records(dialect: &CsvDialect, head: &[u8], is_whole: bool) -> RecordParser {
-    let mut records = RecordParser::new(dialect);
-    records.push(head, RECORDS_MAX);
-    if is_whole && records.len() < RECORDS_MAX {
-        records.finish();
-    }
-    records
-}
-
 /// Parses the first records of a text that ends at a record boundary.
 pub(super) fn read(dialect: &CsvDialect, text: &[u8]) -> RecordParser {
     first_records(dialect, text, true)
@@ -200,10 +190,6 @@ fn record_bytes(dialect: &CsvDialect, text: &[u8], records: usize) -> usize {
     let taken = RecordParser::new(dialect).push(text, records);
     // The `\r` of a `\r\n` has ended the record, so count the `\n` too.
     taken + usize::from(text[..taken].ends_with(b"\r") && text.get(taken) == Some(&b'\n'))
-}
-
-pub(super) fn common_width(records: &RecordParser) -> usize {
-    most_common_width((0..records.len()).map(|record| records.width(record)).collect())
 }
 
 pub(super) fn str_of(field: &[u8]) -> &str {
@@ -222,15 +208,6 @@ pub(super) fn types(records: &RecordParser, from: usize, width: usize, spelling:
         }
     }
     types
-}
-
-/// Whether a space follows every delimiter outside quotes. Values that contain the delimiter are exempt: they are
-/// quoted, often with no space before the quote.
-fn is_spaced(records: &RecordParser, delimiter: u8) -> bool {
-    let from = usize::from(records.len() > 1);
-    let fields = || (from..records.len()).flat_map(|record| records.fields(record).skip(1));
-    let is_spaced = |field: &[u8]| field.starts_with(b" ") && !field.starts_with(b" \"");
-    fields().any(is_spaced) && fields().all(|field| is_spaced(field) || field.contains(&delimiter))
 }
 
 /// Sniffs the decimal separator.
@@ -331,15 +308,6 @@ mod tests {
         check("name,note\nx,\"a;b\"\ny,\"c;d\"\n", ',', &["name", "note"], "x,\"a;b\"\ny,\"c;d\"\n");
         check("1,5;2,5\n3,5;4,5\n", ';', &["", ""], "1,5;2,5\n3,5;4,5\n");
         check("only\nx\n", ',', &["only"], "x\n");
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn the_cutter_counts_the_fields_that_the_reader_finds(text in "(\u{feff})?[a,;\"\r\n ]{0,60}", is_whole: bool) {
-            let records = first_records(&CsvDialect::new(b','), text.as_bytes(), is_whole);
-            let widths: Vec<usize> = (0..records.len()).map(|record| records.width(record)).collect();
-            assert_eq!(shoal_chunker::delimiter::first_widths(b',', text.as_bytes(), is_whole), widths);
-        }
     }
 
     #[test]

@@ -1,13 +1,14 @@
 //! Reads CSV. An empty field is NULL, and `""` is an empty text.
 
 use arrow::datatypes::{DataType, FieldRef};
-use memchr::{memchr_iter, memchr2};
+use memchr::memchr_iter;
+use shoal_formats::encoding::mark_bytes;
 use shoal_types::Result;
 
 use super::RecordCollector;
 use super::members::ColumnFinder;
 use super::spellings::FileSpellings;
-use crate::csv::{CsvDialect, CsvOptions, RecordFit, RecordParser, SniffedHeader};
+use crate::csv::{CsvDialect, CsvOptions, RecordFit, RecordParser, STRAY_QUOTE, SniffedHeader};
 
 /// Reads a file whose first record names its columns.
 pub(super) fn read_file<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8]) -> Result<()> {
@@ -34,7 +35,7 @@ pub(super) fn read_message<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], p
         width_min += usize::from(is_written && at + target.rules.added_columns < fields.len());
     }
     let layout = RecordLayout { dialect: CsvDialect::new(b','), width, width_min, places };
-    layout.read(rows, text, |_| place, 0)
+    layout.read(rows, &text[mark_bytes(text)..], |_| place, 0)
 }
 
 struct RecordLayout {
@@ -46,7 +47,7 @@ struct RecordLayout {
 }
 
 impl RecordLayout {
-    /// Feeds the parser line by line, so that the bytes of each record are known, and the `lines` above it.
+    /// Parses one record at a time, so that the bytes of each record are known, and the `lines` above it.
     fn read<'a>(
         &self,
         rows: &mut RecordCollector<'a>,
@@ -69,11 +70,7 @@ impl RecordLayout {
                 }
             }
             parser.clear();
-            let mut end = start;
-            while parser.is_empty() && end < text.len() {
-                let rest = &text[end..];
-                end += parser.push(&rest[..memchr2(b'\n', b'\r', rest).map_or(rest.len(), |at| at + 1)], 1);
-            }
+            let end = start + parser.push(&text[start..], 1);
             if parser.is_empty() {
                 parser.push(b"\n", 1);
             }
@@ -85,12 +82,13 @@ impl RecordLayout {
                 None => Err("a quote in it never closes".into()),
                 Some(RecordFit::Blank) => continue,
                 Some(RecordFit::Ragged) => Err(format!("it has {} fields instead of {}", parser.width(0), self.width)),
+                Some(RecordFit::StrayQuote) => Err(STRAY_QUOTE.into()),
                 Some(RecordFit::Row) => parser.texts().map_err(|_| "it is not UTF-8".into()).map(|texts| {
                     let value = |(at, column): (&Option<usize>, &FieldRef)| {
                         let (at, of) = (at.filter(|at| *at < width)?, column.data_type());
                         let value = self.dialect.value(at, texts.field(0, at));
                         let takes_empty = of.is_string() || matches!(of, DataType::Binary | DataType::BinaryView);
-                        (!value.is_empty() || takes_empty && texts.is_empty_text(0, at))
+                        (!value.is_empty() || takes_empty && self.dialect.is_empty_text(&texts, 0, at))
                             .then(|| value.to_owned().into())
                     };
                     self.places.iter().zip(columns).map(value).collect()

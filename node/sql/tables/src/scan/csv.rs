@@ -11,9 +11,8 @@ use shoal_arrow::batches::BATCH_ROWS;
 use super::fault::BadRecord;
 use super::rejects::{RejectCause, RejectWriter, WrittenRecords};
 use super::{BatchDecoder, RecordScan, ScanFile, encoding_hint};
-use crate::csv::quotes::Quotes;
 use crate::csv::values::{holds, widen_to_hold};
-use crate::csv::{CsvDialect, ParsedColumn, RecordFit, RecordParser, column, shorten_value, type_name};
+use crate::csv::{CsvDialect, ParsedColumn, RecordFit, RecordParser, STRAY_QUOTE, column, shorten_value, type_name};
 use crate::spelling::{Reading, ScannedText};
 
 /// A batch ends early once its fields have this many bytes.
@@ -24,6 +23,9 @@ const FIELDS_MAX: usize = 4 << 20;
 
 /// Skipped rows are searched for in groups of this many, since each one that is found starts the search again.
 const SCREENED_ROWS: usize = 256;
+
+const QUOTE_HINT: &str = "close it, or write a quote that belongs to the value twice; where quotes mean nothing: \
+                          read_csv('…', quote => '')";
 
 /// Decodes the CSV records of one file into the table's columns.
 ///
@@ -50,9 +52,6 @@ pub(crate) struct CsvDecode {
     skip: u64,
     /// Records decoded before those in `records`.
     before: u64,
-    /// `None` if the dialect quotes differently from what the cutter assumes.
-    quotes: Option<Quotes>,
-    unfinished_bytes: usize,
     misfit: Option<BadRecord>,
 }
 
@@ -102,9 +101,6 @@ impl CsvDecode {
             begins_file,
             skip: if begins_file { dialect.skipped_bytes } else { 0 },
             before: 0,
-            quotes: (dialect.quote == Some(b'"') && dialect.escape.is_none() && dialect.comment.is_none())
-                .then(|| Quotes::new(dialect.delimiter)),
-            unfinished_bytes: 0,
             misfit: None,
             dialect,
         })
@@ -202,6 +198,10 @@ impl CsvDecode {
                 RecordFit::Ragged => {
                     skipped.insert(record, RejectCause { column: None, what: self.other_width(record) });
                 }
+                // Nobody can tell how many rows it holds, so it is not skipped as one.
+                RecordFit::StrayQuote => {
+                    return Err(BadRecord::new(self.before + record as u64, STRAY_QUOTE, QUOTE_HINT).into());
+                }
                 RecordFit::Blank => {}
             }
         }
@@ -279,15 +279,13 @@ impl BatchDecoder for CsvDecode {
         if self.names.is_empty() {
             return blank(bytes);
         }
-        let end = self.quotes.as_mut().map(|quotes| quotes.advance(bytes));
-        let (mut rest, mut has_ended) = (bytes, false);
+        let mut rest = bytes;
         while !rest.is_empty() {
             let before = self.records.len();
             let taken = self.records.push(rest, if self.written.is_some() { before + 1 } else { BATCH_ROWS });
             if let Some(written) = &mut self.written {
                 written.push(&rest[..taken], self.records.len(), self.dialect.comment);
             }
-            has_ended |= self.records.len() > before;
             rest = &rest[taken..];
             let is_wide = self.records.held_fields() > FIELDS_MAX;
             if self.records.len() >= BATCH_ROWS || self.records.bytes() > BATCH_BYTES_MAX || is_wide {
@@ -298,22 +296,15 @@ impl BatchDecoder for CsvDecode {
                 return Err(BadRecord::new(self.before, what, "records end at newlines; mend that line").into());
             }
         }
-        self.unfinished_bytes = match end {
-            None => 0,
-            Some(Some(end)) => bytes.len() - end,
-            // A lone carriage return ended a record.
-            Some(None) if has_ended => 0,
-            Some(None) => self.unfinished_bytes.saturating_add(bytes.len()),
-        };
         Ok(())
     }
 
     fn unfinished_bytes(&self) -> usize {
-        self.unfinished_bytes
+        self.records.unfinished_bytes()
     }
 
     fn is_open(&self) -> bool {
-        self.quotes.as_ref().is_some_and(Quotes::is_open)
+        self.records.is_open()
     }
 
     fn has_blank_lines(&self) -> bool {
@@ -332,8 +323,6 @@ impl BatchDecoder for CsvDecode {
         self.written.iter_mut().for_each(|written| written.push(&[], self.records.len(), None));
         if self.is_open() && !self.records.is_empty() {
             // The rest of the input would become one value.
-            let hint = "close it, or write a quote that belongs to the value twice; where quotes mean nothing: \
-                        read_csv('…', quote => '')";
             let last = self.before + self.records.len() as u64 - 1;
             let what = if self.begins_file {
                 "a value begins with a quote that is never closed"
@@ -341,7 +330,7 @@ impl BatchDecoder for CsvDecode {
                 // The previous chunk may have been cut inside quotes.
                 "a quote is never closed, or a record is longer than a chunk"
             };
-            return Err(BadRecord::new(last, what, hint).into());
+            return Err(BadRecord::new(last, what, QUOTE_HINT).into());
         }
         self.flush(out)?;
         match self.misfit.take() {

@@ -4,7 +4,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use memchr::memchr;
 use shoal_types::Result;
 
-use crate::csv::quotes::Quotes;
+use crate::csv::Quotes;
 use crate::snapshot::{FileSnapshot, SnapshotStore};
 
 /// The bytes in which the end of a line is looked for.

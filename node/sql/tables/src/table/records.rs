@@ -21,7 +21,7 @@ use super::{
     ComputedColumns, OpenTable, PathColumns, ReadOptions, ScanFormat, SchemaCorrection, TableSnapshot, TextFallback,
     TypeGuesses, csv, format_of, json,
 };
-use crate::csv::quotes::Quotes;
+use crate::csv::Quotes;
 use crate::csv::{CsvDialect, separator};
 use crate::json::complete;
 use crate::scan::{Compression, Encoding, RecordEnd, RecordFormat, RecordSyntax, ScanFile, read_prefix};

@@ -1,7 +1,7 @@
 //! Cuts an input into batches of whole records, each of which is one append to a source.
 
 use bytes::{Bytes, BytesMut};
-use shoal_formats::csv::quotes::Quotes;
+use shoal_formats::csv::Quotes;
 use shoal_formats::csv::{CsvOptions, HEAD_BYTES, SniffedHeader, separator};
 use shoal_formats::encoding::{Encoding, mark_bytes};
 use shoal_types::Format;

@@ -94,7 +94,7 @@ impl ExistingRows {
     pub(super) fn last_width(&self, ours: &SniffedHeader) -> Option<usize> {
         let parse = |start: &[u8]| parse_all(&ours.dialect, &[start, &self.tail].concat());
         let is_regular = |(records, _): &(RecordParser, bool)| {
-            (1..records.len().saturating_sub(1)).all(|at| records.fit(at, ours.names.len(), false) != RecordFit::Ragged)
+            (1..records.len().saturating_sub(1)).all(|at| !records.fit(at, ours.names.len(), false).is_malformed())
         };
         // The tail of a long object may begin inside quotes.
         let outside = parse(b"");
@@ -121,7 +121,7 @@ fn rewrite_hint(ours: &SniffedHeader) -> String {
 /// Parses a text as if a letter and a line break followed. Also returns whether these ended a record.
 fn parse_all(dialect: &CsvDialect, text: &[u8]) -> (RecordParser, bool) {
     let mut records = RecordParser::new(dialect);
-    records.push(text, usize::MAX);
+    records.push(&text[mark_bytes(text)..], usize::MAX);
     let before = records.len();
     records.push(b"x\n", usize::MAX);
     let is_closed = records.len() > before;

@@ -2,7 +2,7 @@
 
 use arrow::datatypes::DataType;
 use shoal_formats::csv::{
-    ColumnRef, CsvDialect, CsvOptions, ParsedColumn, RecordFit, RecordParser, SniffedHeader, column, shorten_value,
+    ColumnRef, CsvDialect, CsvOptions, ParsedColumn, RecordFit, RecordParser, STRAY_QUOTE, SniffedHeader, column, shorten_value,
     sql_type,
 };
 use shoal_types::{Error, Result};
@@ -58,7 +58,6 @@ impl RowCheck {
             dialect: head.dialect,
             is_utf_8,
             before: 0,
-            unended_bytes: 0,
         };
         Self { source, may_be_torn, rows: RowParser::Csv(rows.into()) }
     }
@@ -97,8 +96,6 @@ struct CsvRows {
     is_utf_8: bool,
     /// The records that have been checked.
     before: usize,
-    /// The bytes of the pieces since the last one that ended a record.
-    unended_bytes: usize,
 }
 
 /// A column whose type is stored with the object.
@@ -112,8 +109,7 @@ struct TypedColumn {
 impl CsvRows {
     fn push(&mut self, piece: &[u8]) -> Result<(), String> {
         self.records.push(piece, usize::MAX);
-        self.unended_bytes = if self.records.is_empty() { self.unended_bytes + piece.len() } else { 0 };
-        if self.unended_bytes > RECORD_BYTES_MAX {
+        if self.records.unfinished_bytes() > RECORD_BYTES_MAX {
             return Err(format!("row {} is longer than {} MiB", self.before + 1, RECORD_BYTES_MAX >> 20));
         }
         self.check_records().map_err(|(record, what)| {
@@ -132,6 +128,7 @@ impl CsvRows {
             match self.records.fit(record, self.width, self.dialect.pads) {
                 RecordFit::Row => rows.push(record),
                 RecordFit::Blank => {}
+                RecordFit::StrayQuote => return Err((record, STRAY_QUOTE.into())),
                 RecordFit::Ragged => {
                     let width = self.records.width(record);
                     return Err((record, format!("the object has {} columns, and this row {width}", self.width)));

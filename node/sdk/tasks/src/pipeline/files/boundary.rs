@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use memchr::memchr;
-use shoal_chunker::quotes::Quotes;
+use shoal_text::csv::Quotes;
 use shoal_types::{Error, Result};
 
 use super::InputFile;
@@ -41,7 +41,7 @@ fn next_record(file: &InputFile, offset: u64, division: &Division) -> Result<u64
         return Ok(offset);
     }
     let mut position = offset - 1;
-    let mut quotes = match division.csv.as_ref().filter(|layout| layout.syntax.has_quotes) {
+    let mut quotes = match division.csv.as_ref().filter(|layout| layout.syntax.quote.is_some()) {
         Some(layout) => {
             let start = known_boundary.max(division.preamble_bytes);
             Some(quote_state(file, start..position, layout.syntax.delimiter, division)?)

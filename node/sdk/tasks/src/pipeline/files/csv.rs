@@ -3,19 +3,18 @@
 mod columns;
 mod field;
 mod layout;
-mod record;
 mod row;
 
-use std::marker::PhantomData;
+use std::collections::VecDeque;
 
 use serde::de::DeserializeOwned;
+use shoal_text::csv::{RecordFit, RecordParser, STRAY_QUOTE};
 use shoal_types::{Error, Result};
 
 use self::columns::Columns;
 pub(crate) use self::field::QUERY_NULL;
 use self::field::{RowError, Spelling};
 pub(super) use self::layout::Layout;
-use self::record::{Parsed, Record, Syntax};
 use self::row::Row;
 use super::CsvOptions;
 use super::input_file::ReadChunk;
@@ -26,24 +25,50 @@ use super::text::{InvalidBytes, Text};
 const QUOTE_HINT: &str = "close the quote, or read with CsvOptions::quoting(false); if a quoted value has more than \
                           256 KiB, read the file in one task, with from.partitions(1)";
 
+/// This many records are parsed and deserialized at once.
+const BATCH_RECORDS: usize = 256;
+
 pub(crate) struct CsvRows<T> {
     reader: Reader,
-    rows: PhantomData<fn() -> T>,
+    rows: VecDeque<T>,
+    /// What follows the rows.
+    error: Option<Error>,
 }
 
 /// The part of the reader that is not compiled again for each type.
 struct Reader {
     text: Text,
-    syntax: Syntax,
+    /// The parser's position at which the rest of the text begins.
+    position: u64,
+    records: RecordParser,
+    /// The first of the parsed records that has not been read.
+    next_record: usize,
     columns: Columns,
     spelling: Spelling,
     pads: bool,
-    record: Record,
 }
 
 impl<T: DeserializeOwned> CsvRows<T> {
     pub(crate) fn open(split: &Split, read: &ReadChunk, options: &CsvOptions) -> Result<Self> {
-        Ok(Self { reader: Reader::open(split, read, options, Shape::of::<T>())?, rows: PhantomData })
+        let reader = Reader::open(split, read, options, Shape::of::<T>())?;
+        Ok(Self { reader, rows: VecDeque::new(), error: None })
+    }
+
+    /// Reads rows up to the end of a batch or to an error. Returns `false` at the end of the split.
+    fn read_batch(&mut self) -> Result<bool> {
+        let reader = &mut self.reader;
+        if reader.next_record == reader.records.len() && !reader.parse_batch()? {
+            return Ok(false);
+        }
+        let texts = reader.records.texts().map_err(|_| Error::bug("decoded text is not UTF-8"))?;
+        for record in reader.next_record..reader.records.len() {
+            reader.next_record = record + 1;
+            if reader.is_row(record)? {
+                let row = Row::new(&texts, record, &reader.columns, &reader.spelling).read();
+                self.rows.push_back(row.map_err(|error| reader.describe(record, &error))?);
+            }
+        }
+        Ok(true)
     }
 }
 
@@ -51,13 +76,14 @@ impl<T: DeserializeOwned> Iterator for CsvRows<T> {
     type Item = Result<T>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let reader = &mut self.reader;
-        Some(reader.next_record().transpose()?.and_then(|bytes| {
-            let row = Row::new(reader.text.rest(), &reader.record, &reader.columns, &reader.spelling).read();
-            let row = row.map_err(|error| reader.describe(&error));
-            reader.text.consume(bytes);
-            row
-        }))
+        while self.rows.is_empty() && self.error.is_none() {
+            match self.read_batch() {
+                Ok(true) => {}
+                Ok(false) => break,
+                Err(error) => self.error = Some(error),
+            }
+        }
+        self.rows.pop_front().map(Ok).or_else(|| self.error.take().map(Err))
     }
 }
 
@@ -76,11 +102,13 @@ impl Reader {
                 }
             },
         };
-        let mut record = Record::default();
         if split.range.start == 0 {
             // A header is never read as a row, so it is checked here.
-            record.parse(text.rest().get(layout.first.clone()).unwrap_or_default(), layout.syntax, true);
-            refuse_stray_quote(&record, &text, layout.first.start)?;
+            let mut header = RecordParser::new(layout.syntax);
+            header.push(text.rest().as_bytes().get(layout.first.clone()).unwrap_or_default(), 1);
+            if let Some(quote) = header.stray_quote(0) {
+                return Err(text.error_at(layout.first.start + quote as usize, STRAY_QUOTE, QUOTE_HINT));
+            }
         }
         let columns = Columns::bind(&layout, shape, options).map_err(|error| match options.is_query {
             true => query_error(&error.to_string()),
@@ -105,58 +133,74 @@ impl Reader {
             is_single_column: columns.names.len() == 1,
             is_query: options.is_query,
         };
-        Ok(Self { text, syntax: layout.syntax, columns, spelling, pads: options.pads, record })
+        let records = RecordParser::new(layout.syntax);
+        Ok(Self { text, position: 0, records, next_record: 0, columns, spelling, pads: options.pads })
     }
 
-    /// Parses the next row, which then begins the rest of the text. Returns its length.
-    fn next_record(&mut self) -> Result<Option<usize>> {
+    /// Replaces the parsed records by the next ones. Returns `false` if there are none.
+    fn parse_batch(&mut self) -> Result<bool> {
         loop {
-            let parsed = self.record.parse(self.text.rest(), self.syntax, self.text.is_complete());
-            refuse_stray_quote(&self.record, &self.text, 0)?;
-            match parsed {
-                Parsed::Record(bytes) if self.record.len() == self.columns.names.len() || self.is_row()? => {
-                    return Ok(Some(bytes));
-                }
-                Parsed::Record(bytes) | Parsed::BlankLine(bytes) => self.text.consume(bytes),
-                Parsed::Incomplete if !self.text.is_complete() => self.text.fill()?,
-                Parsed::Incomplete if self.text.rest().is_empty() => return Ok(None),
-                Parsed::Incomplete => return Err(self.text.error_at(0, "a quote is not closed", QUOTE_HINT)),
+            self.drop_parsed();
+            self.records.push(&self.text.rest().as_bytes()[self.records.unfinished_bytes()..], BATCH_RECORDS);
+            if !self.records.is_empty() {
+                return Ok(true);
+            }
+            self.drop_parsed();
+            if !self.text.is_complete() {
+                self.text.fill()?;
+            } else if self.records.is_open() {
+                return Err(self.text.error_at(0, "a quote is not closed", QUOTE_HINT));
+            } else {
+                self.records.finish();
+                return Ok(!self.records.is_empty());
             }
         }
     }
 
-    /// Judges a record that has another width than the header. A line of whitespace is no row.
-    fn is_row(&self) -> Result<bool> {
-        let found = self.record.len();
-        let wanted = self.columns.names.len();
-        let is_blank = |at| self.record.field(self.text.rest(), at).0.trim_ascii().is_empty();
-        if found == 1 && is_blank(0) {
-            return Ok(false);
+    /// Drops the complete records and their text. The rest of the text then begins with the next record.
+    fn drop_parsed(&mut self) {
+        let next = self.records.position_of(self.records.len());
+        self.text.consume((next - self.position) as usize);
+        self.records.clear();
+        (self.position, self.next_record) = (next, 0);
+    }
+
+    #[inline]
+    fn is_row(&self, record: usize) -> Result<bool> {
+        match self.records.fit(record, self.columns.names.len(), self.pads) {
+            RecordFit::Row => Ok(true),
+            RecordFit::Blank => Ok(false),
+            RecordFit::Ragged | RecordFit::StrayQuote => Err(self.describe_malformed(record)),
         }
-        if found < wanted && self.pads || found > wanted && (wanted..found).all(is_blank) {
-            return Ok(true);
-        }
-        let what = format!("the row has {found} fields, and the file has {wanted} columns");
-        Err(self.text.error_at(0, what, "fix the line, or set delimiter, skip_lines or null_padding in CsvOptions"))
     }
 
     #[cold]
-    fn describe(&self, error: &RowError) -> Error {
+    fn describe_malformed(&self, record: usize) -> Error {
+        if let Some(quote) = self.records.stray_quote(record) {
+            return self.error_at(quote, STRAY_QUOTE, QUOTE_HINT);
+        }
+        let (found, wanted) = (self.records.width(record), self.columns.names.len());
+        let what = format!("the row has {found} fields, and the file has {wanted} columns");
+        let hint = "fix the line, or set delimiter, skip_lines or null_padding in CsvOptions";
+        self.error_at(self.records.position_of(record), &what, hint)
+    }
+
+    #[cold]
+    fn describe(&self, record: usize, error: &RowError) -> Error {
         let names = &self.columns.names;
         let what = match error.column() {
             Some(at) => format!("column '{}': {error}", names[at]),
             None => format!("{error}; the columns are {}", columns::list(names)),
         };
-        if self.spelling.is_query { query_error(&what) } else { self.text.error_at(0, what, error.hint()) }
+        match self.spelling.is_query {
+            true => query_error(&what),
+            false => self.error_at(self.records.position_of(record), &what, error.hint()),
+        }
     }
-}
 
-/// Checks a record that begins at an offset in the rest of the text.
-#[inline]
-fn refuse_stray_quote(record: &Record, text: &Text, offset: usize) -> Result<()> {
-    let Some(quote) = record.stray_quote else { return Ok(()) };
-    let what = "a quote opens here, and is closed only in the middle of a field on a later line";
-    Err(text.error_at(offset + quote, what, QUOTE_HINT))
+    fn error_at(&self, position: u64, what: &str, hint: &str) -> Error {
+        self.text.error_at((position - self.position) as usize, what, hint)
+    }
 }
 
 /// The files of a query are temporary, so their names and lines would not help.

@@ -9,7 +9,7 @@ use std::io::{Read, Seek, SeekFrom, Write};
 
 use bytes::Bytes;
 use shoal_chunker::CutLimits;
-use shoal_chunker::delimiter::HEAD_BYTES;
+use shoal_text::csv::delimiter::HEAD_BYTES;
 use shoal_types::{ChunkId, ChunkRef, Error, Format};
 
 use super::input_file::FileChunks;

@@ -3,10 +3,10 @@
 use std::fmt::Display;
 use std::io::Read;
 
-use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 use memchr::{memchr, memchr_iter};
-use shoal_chunker::delimiter::HEAD_BYTES;
+use shoal_text::csv::delimiter::HEAD_BYTES;
+use shoal_text::encoding;
 use shoal_types::{Error, Result};
 
 use super::input_file::ReadChunk;
@@ -15,9 +15,6 @@ use super::{InputFile, TextOptions, boundary, compression};
 
 /// A longer line or record is an error, so that a stray quote does not take all memory.
 pub(super) const RECORD_BYTES_MAX: usize = 64 << 20;
-
-/// UTF-16 without a byte order mark is detected from this many bytes.
-const UTF_16_SAMPLE_BYTES: usize = 1 << 10;
 
 /// What becomes of bytes that are not valid in the file's encoding.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -69,7 +66,7 @@ impl Text {
         };
         text.read(HEAD_BYTES)?;
         let encoding = match &split.division {
-            Some(division) => find_encoding(&division.encoding)?,
+            Some(division) => encoding::find(&division.encoding)?,
             None => choose_encoding(options, &text.undecoded)?,
         };
         text.decoder = if start == 0 { encoding.new_decoder() } else { encoding.new_decoder_without_bom_handling() };
@@ -151,7 +148,7 @@ impl Text {
         {
             return Ok(());
         }
-        let likely = guess_legacy_encoding(undecoded).unwrap_or(WINDOWS_1252).name().to_ascii_lowercase();
+        let likely = encoding::suggest(undecoded);
         let hint = format!("name its encoding in the options of csv_with or json_with, such as encoding(\"{likely}\")");
         let what = format!("it is not valid {}", decoder.encoding().name());
         Err(self.error_at(self.rest().len(), what, &hint))
@@ -160,34 +157,6 @@ impl Text {
 
 /// Chooses by the byte order mark, else by the options, else by the first bytes as SQL does.
 pub(super) fn choose_encoding(options: &TextOptions, head: &[u8]) -> Result<&'static Encoding> {
-    let named = options.encoding.as_deref().map(find_encoding).transpose()?;
-    if let Some(encoding) = Encoding::for_bom(head).map(|(marked, _)| marked).or(named) {
-        return Ok(encoding);
-    }
-    let sample = &head[..head.len().min(UTF_16_SAMPLE_BYTES) & !1];
-    let zeros = |first: usize| sample.iter().skip(first).step_by(2).filter(|byte| **byte == 0).count();
-    Ok(match (zeros(0), zeros(1)) {
-        (0, odd) if sample.len() >= 4 && odd * 4 > sample.len() => UTF_16LE,
-        (even, 0) if sample.len() >= 4 && even * 4 > sample.len() => UTF_16BE,
-        // Detection confuses the other encodings too often.
-        _ => guess_legacy_encoding(head).filter(|guess| *guess == WINDOWS_1252).unwrap_or(UTF_8),
-    })
-}
-
-fn find_encoding(name: &str) -> Result<&'static Encoding> {
-    let find = |label: &str| Encoding::for_label_no_replacement(label.as_bytes());
-    find(name).or_else(|| find(&name.replace(['-', '_'], ""))).ok_or_else(|| {
-        let hint = "for example utf-8, utf-16, latin-1, windows-1250, shift-jis or gb18030";
-        Error::invalid(format!("there is no encoding '{name}'"), hint)
-    })
-}
-
-/// Returns `None` for UTF-8, even with some broken characters or a truncated last one.
-fn guess_legacy_encoding(text: &[u8]) -> Option<&'static Encoding> {
-    std::str::from_utf8(text).err()?.error_len()?;
-    text.utf8_chunks().all(|chunk| chunk.valid().is_ascii()).then(|| {
-        let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-        detector.feed(text, false);
-        detector.guess(None, Utf8Detection::Deny)
-    })
+    let named = options.encoding.as_deref().map(encoding::find).transpose()?;
+    Ok(named.filter(|_| Encoding::for_bom(head).is_none()).unwrap_or_else(|| encoding::detect(head)))
 }

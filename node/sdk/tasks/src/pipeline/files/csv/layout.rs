@@ -3,12 +3,12 @@
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
-use shoal_chunker::delimiter::{Preamble, RECORDS_MAX, guess_delimiter, line, separator};
+use shoal_text::csv::delimiter::{Preamble, first_records, guess_delimiter, is_spaced, line, separator};
+use shoal_text::csv::{RecordParser, Syntax};
 use shoal_types::{Error, Format, Result};
 
 use super::CsvOptions;
 use super::field::may_be_thousands;
-use super::record::{Parsed, Record, Syntax};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Layout {
@@ -49,47 +49,40 @@ impl Layout {
             let what = format!("'{}' cannot be the delimiter of a CSV file", delimiter.escape_ascii());
             return Err(Error::invalid(what, "use an ASCII character other than a quote or a line break"));
         }
-        let syntax = Syntax { delimiter, has_quotes: !options.ignores_quotes };
-        let (first_bytes, records) = sample(&head[start..], syntax, is_whole);
+        let syntax = Syntax { quote: (!options.ignores_quotes).then_some(b'"'), ..Syntax::new(delimiter) };
+        let parsed = first_records(syntax, &bytes[start..], is_whole);
+        let records = closed_records(&parsed);
         if records.is_empty() && !(is_whole && start == head.len()) {
             return Ok(None);
         }
         let fields = records.first().cloned().unwrap_or_default();
         let is_used = |at: &usize| records.iter().filter_map(|it| it.get(*at)).any(|it| !it.trim_ascii().is_empty());
-        let comment = preamble.last_comment.and_then(|at| Some((at, sample(&head[at..start], syntax, true).1.pop()?)));
+        let comment = preamble.last_comment.and_then(|at| Some((at, sample(&head[at..start], syntax).pop()?)));
         let given_mark = options.decimal_comma.map(|is_comma| if is_comma { ',' } else { '.' });
         Ok(Some(Self {
             syntax,
-            first: start..start + first_bytes,
+            first: start..start + RecordParser::new(syntax).push(&bytes[start..], 1),
             first_line: 1 + count_lines(&bytes[..start]),
             width: (0..fields.len()).rfind(is_used).map_or(fields.len(), |last| last + 1),
             comment: comment.filter(|(_, names)| names.len() == fields.len()),
             ambiguous_comment: find_ambiguous_comment(&head[..start], skipped_lines, syntax, fields.len()),
             fields,
             decimal_mark: given_mark.or_else(|| find_decimal_mark(&records, delimiter)),
-            is_spaced: !options.is_query && !options.is_verbatim && is_spaced(&records, delimiter),
+            is_spaced: !options.is_query && !options.is_verbatim && is_spaced(&parsed, delimiter),
         }))
     }
 }
 
-/// Returns the length of the first record, and the first records.
-fn sample(text: &str, syntax: Syntax, is_whole: bool) -> (usize, Vec<Vec<String>>) {
-    let mut record = Record::default();
-    let mut records = Vec::new();
-    let mut first_bytes = None;
-    let mut at = 0;
-    while records.len() < RECORDS_MAX {
-        match record.parse(&text[at..], syntax, is_whole) {
-            Parsed::Record(bytes) => {
-                records.push(record.to_strings(&text[at..]));
-                at += bytes;
-                first_bytes.get_or_insert(at);
-            }
-            Parsed::BlankLine(bytes) => at += bytes,
-            Parsed::Incomplete => break,
-        }
-    }
-    (first_bytes.unwrap_or(0), records)
+/// Returns the first records of a whole text.
+fn sample(text: &str, syntax: Syntax) -> Vec<Vec<String>> {
+    closed_records(&first_records(syntax, text.as_bytes(), true))
+}
+
+/// Returns the fields of the records, without a last one whose quote is never closed.
+fn closed_records(records: &RecordParser) -> Vec<Vec<String>> {
+    let count = records.len() - usize::from(records.is_open() && records.unfinished_bytes() == 0);
+    let fields = |record| records.fields(record).map(|field| String::from_utf8_lossy(field).into_owned()).collect();
+    (0..count).map(fields).collect()
 }
 
 /// Finds a comment that has no space after its `#`, and `width` fields. A file without records has a width of 0.
@@ -99,7 +92,7 @@ fn find_ambiguous_comment(text: &str, skipped_lines: usize, syntax: Syntax, widt
     while offset < text.len() {
         let (content, length) = line(&text.as_bytes()[offset..]);
         if number > skipped_lines && matches!(content, [b'#', next, ..] if *next != b' ') {
-            let (_, records) = sample(&text[offset..offset + length], syntax, true);
+            let records = sample(&text[offset..offset + length], syntax);
             if width == 0 || records.iter().any(|fields| fields.len() == width) {
                 return Some((offset, number));
             }
@@ -125,11 +118,4 @@ fn find_decimal_mark(records: &[Vec<String>], delimiter: u8) -> Option<char> {
         marked.any(|field| !may_be_thousands(field, mark) && field.replace(mark, ".").parse::<f64>().is_ok())
     };
     if delimiter != b',' && is_shown(',') { Some(',') } else { (delimiter != b';' || is_shown('.')).then_some('.') }
-}
-
-/// Values that contain the delimiter are exempt: they are quoted, often with no space before the quote.
-fn is_spaced(records: &[Vec<String>], delimiter: u8) -> bool {
-    let fields = || records.iter().skip(usize::from(records.len() > 1)).flat_map(|record| record.iter().skip(1));
-    let has_space = |field: &String| field.starts_with(' ') && !field.starts_with(" \"");
-    fields().any(has_space) && fields().all(|field| has_space(field) || field.contains(char::from(delimiter)))
 }

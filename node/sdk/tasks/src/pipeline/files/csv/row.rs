@@ -1,13 +1,14 @@
 //! Deserializes a CSV record as a struct, a map, a tuple, a sequence or a single value.
 
 use serde::de::{DeserializeOwned, DeserializeSeed, Deserializer, IntoDeserializer, MapAccess, SeqAccess, Visitor};
+use shoal_text::csv::TextRecords;
 
 use super::field::{Field, RowError, Spelling};
-use super::{Columns, Record, Shape};
+use super::{Columns, Shape};
 
 pub(super) struct Row<'a> {
-    text: &'a str,
-    record: &'a Record,
+    texts: &'a TextRecords<'a>,
+    record: usize,
     columns: &'a Columns,
     spelling: &'a Spelling,
     next_column: usize,
@@ -15,8 +16,8 @@ pub(super) struct Row<'a> {
 
 impl<'a> Row<'a> {
     #[inline]
-    pub(super) fn new(text: &'a str, record: &'a Record, columns: &'a Columns, spelling: &'a Spelling) -> Self {
-        Self { text, record, columns, spelling, next_column: 0 }
+    pub(super) fn new(texts: &'a TextRecords<'a>, record: usize, columns: &'a Columns, spelling: &'a Spelling) -> Self {
+        Self { texts, record, columns, spelling, next_column: 0 }
     }
 
     pub(super) fn read<T: DeserializeOwned>(mut self) -> Result<T, RowError> {
@@ -30,7 +31,7 @@ impl<'a> Row<'a> {
 
     #[inline]
     fn field(&self, at: usize) -> Field<'a> {
-        let (mut text, is_quoted) = self.record.field(self.text, at);
+        let (mut text, is_quoted) = self.texts.field_and_quoting(self.record, at);
         if self.spelling.is_spaced && at > 0 && !is_quoted {
             text = text.strip_prefix(' ').unwrap_or(text);
         }

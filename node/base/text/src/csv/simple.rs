@@ -3,7 +3,7 @@
 //! A record is simple if each quoted field has no quote inside, and ends at its closing quote. Its fields are then
 //! ranges of its bytes. The method is that of Langdale and Lemire's simdjson: a bit for each byte that matters.
 
-use super::CsvDialect;
+use super::Syntax;
 
 const BLOCK_BYTES: usize = 64;
 
@@ -11,7 +11,7 @@ const BLOCK_BYTES: usize = 64;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SimpleSyntax {
     delimiter: u8,
-    pub quote: Option<u8>,
+    quote: Option<u8>,
 }
 
 /// What [`SimpleSyntax::split`] reports, with its offset.
@@ -22,12 +22,12 @@ pub(super) enum Boundary {
 }
 
 impl SimpleSyntax {
-    pub(super) fn of(dialect: &CsvDialect) -> Option<Self> {
-        let CsvDialect { delimiter, quote, escape, comment, .. } = *dialect;
+    pub(super) fn of(syntax: Syntax) -> Option<Self> {
+        let Syntax { delimiter, quote, escape, comment, .. } = syntax;
         let is_usual = |byte: u8| byte.is_ascii() && !matches!(byte, 0 | b'\n' | b'\r');
         let is_simple = is_usual(delimiter)
             && quote.is_none_or(|quote| is_usual(quote) && quote != delimiter)
-            && (escape.is_none() || escape == quote)
+            && escape.is_none()
             && comment.is_none();
         is_simple.then_some(Self { delimiter, quote })
     }

@@ -2,7 +2,7 @@
 
 use memchr::{memchr, memrchr};
 
-use crate::delimiter::UTF_8_MARK;
+use crate::encoding::UTF_8_MARK;
 
 /// Whether a quote after the byte `before` opens a quoted field. It does so only at the start of a field; elsewhere, as
 /// in `5" disk`, it is an ordinary byte.

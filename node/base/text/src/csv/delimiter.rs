@@ -1,16 +1,15 @@
 //! Sniffs the delimiter of a CSV file, on which its cutter and its reader must agree.
 
-use csv_core::{ReadRecordResult, ReaderBuilder};
 use shoal_types::Format;
+
+use super::{RecordParser, Syntax};
+use crate::encoding::{UTF_8_MARK, mark_bytes};
 
 /// The delimiter is sniffed from this many bytes. The cutter and the reader sniff the same bytes, so they agree.
 pub const HEAD_BYTES: usize = 64 << 10;
 
 /// The sniffer reads at most this many records.
 pub const RECORDS_MAX: usize = 100;
-
-/// The byte order mark.
-pub const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Sniffs the delimiter from the file's name and the first [`HEAD_BYTES`] of `head`. `is_whole` says that `head` is the
 /// entire file.
@@ -22,11 +21,6 @@ pub fn separator(name: &str, head: &[u8], is_whole: bool) -> u8 {
     let head = &head[mark..end];
     let above = Preamble::of(head, 0, Some(b'#'), false);
     above.separator.unwrap_or_else(|| guess_delimiter(Format::delimiter_of_name(name), &head[above.bytes..], is_whole))
-}
-
-/// Returns the length of a text's UTF-8 byte order mark, or 0 if it has none.
-pub fn mark_bytes(text: &[u8]) -> usize {
-    if text.starts_with(UTF_8_MARK) { UTF_8_MARK.len() } else { 0 }
 }
 
 /// The bytes before the header: a byte order mark, skipped lines, blank lines, `sep=;` and comments.
@@ -75,13 +69,13 @@ pub fn line(text: &[u8]) -> (&[u8], usize) {
 pub fn guess_delimiter(by_name: u8, text: &[u8], is_whole: bool) -> u8 {
     let mut best = (0, by_name);
     for delimiter in [by_name, b';', b'\t', b'|', b','] {
-        let widths = first_widths(delimiter, text, is_whole);
-        let width = most_common_width(widths.clone());
+        let records = first_records(Syntax::new(delimiter), text, is_whole);
+        let width = common_width(&records);
         if width < 2 {
             continue;
         }
-        let alike = widths.iter().filter(|other| **other == width).count();
-        let share = alike * 1000 / widths.len();
+        let alike = (0..records.len()).filter(|record| records.width(*record) == width).count();
+        let share = alike * 1000 / records.len();
         let beats = match delimiter {
             // Decimal commas make the comma look like a delimiter.
             b';' if share == best.0 => best.1 == b',' && has_only_decimal_commas(text),
@@ -101,34 +95,28 @@ fn has_only_decimal_commas(text: &[u8]) -> bool {
     })
 }
 
-/// Returns the number of fields in each of the first records, leaving out a truncated one.
-pub fn first_widths(delimiter: u8, mut text: &[u8], is_whole: bool) -> Vec<usize> {
-    let mut reader = ReaderBuilder::new().delimiter(delimiter).build();
-    let (mut data, mut ends) = ([0; 1 << 10], [0; 1 << 6]);
-    let (mut widths, mut width) = (Vec::new(), 0);
-    // To the reader, an empty input is the end of the file.
-    while widths.len() < RECORDS_MAX && (is_whole || !text.is_empty()) {
-        let (result, taken, _, fields) = reader.read_record(text, &mut data, &mut ends);
-        text = &text[taken..];
-        width += fields;
-        match result {
-            ReadRecordResult::Record => widths.push(std::mem::take(&mut width)),
-            ReadRecordResult::End => break,
-            ReadRecordResult::InputEmpty | ReadRecordResult::OutputFull | ReadRecordResult::OutputEndsFull => {}
-        }
+/// Parses the first records, leaving out a truncated one.
+pub fn first_records(syntax: impl Into<Syntax>, head: &[u8], is_whole: bool) -> RecordParser {
+    let mut records = RecordParser::new(syntax);
+    records.push(head, RECORDS_MAX);
+    if is_whole && records.len() < RECORDS_MAX {
+        records.finish();
     }
-    widths
+    records
 }
 
 /// Returns the most common number of fields.
-pub fn most_common_width(mut widths: Vec<usize>) -> usize {
+pub fn common_width(records: &RecordParser) -> usize {
+    let mut widths: Vec<usize> = (0..records.len()).map(|record| records.width(record)).collect();
     widths.sort_unstable();
-    let mut runs: Vec<(usize, usize)> = Vec::new();
-    for width in widths {
-        match runs.last_mut() {
-            Some((count, last)) if *last == width => *count += 1,
-            _ => runs.push((1, width)),
-        }
-    }
-    runs.into_iter().max().map_or(0, |(_, width)| width)
+    widths.chunk_by(|one, other| one == other).max_by_key(|run| run.len()).map_or(0, |run| run[0])
+}
+
+/// Whether a space follows every delimiter outside quotes. Values that contain the delimiter are exempt: they are
+/// quoted, often with no space before the quote.
+pub fn is_spaced(records: &RecordParser, delimiter: u8) -> bool {
+    let from = usize::from(records.len() > 1);
+    let fields = || (from..records.len()).flat_map(|record| records.fields(record).skip(1));
+    let is_spaced = |field: &[u8]| field.starts_with(b" ") && !field.starts_with(b" \"");
+    fields().any(is_spaced) && fields().all(|field| is_spaced(field) || field.contains(&delimiter))
 }
