@@ -27,3 +27,8 @@ pub fn count(count: u64) -> String {
     }
     text
 }
+
+/// Parses a size above zero, such as `1536`, `1.5KiB` or `64m`. `K`, `M`, `G` and `T` are powers of 1024.
+pub fn parse_bytes(text: &str) -> Option<u64> {
+    parse_size::Config::new().with_binary().parse_size(text).ok().filter(|bytes| (1..=i64::MAX as u64).contains(bytes))
+}

@@ -60,22 +60,8 @@ impl FromStr for Bytes {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (number, unit) =
-            split(text).ok_or_else(|| format!("'{text}' is not a number of bytes, such as 4 KiB or 2 TB"))?;
-        let factor = match unit {
-            "" | "B" => 1.0,
-            "kB" | "KB" => 1e3,
-            "MB" => 1e6,
-            "GB" => 1e9,
-            "TB" => 1e12,
-            "PB" => 1e15,
-            "KiB" => 1024.0,
-            "MiB" => 1024.0 * 1024.0,
-            "GiB" => 1024.0 * 1024.0 * 1024.0,
-            "TiB" => 1024.0 * 1024.0 * 1024.0 * 1024.0,
-            _ => return Err(format!("'{unit}' in '{text}' is no unit of bytes: kB, MB, GB, TB, KiB, MiB, GiB or TiB")),
-        };
-        Ok(Self((number * factor).round() as u64))
+        let bytes = parse_size::parse_size(text);
+        bytes.map(Self).map_err(|_| format!("'{text}' is not a number of bytes, such as 4 KiB or 2 TB"))
     }
 }
 

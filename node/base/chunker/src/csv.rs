@@ -38,8 +38,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use shoal_text::csv::Quotes;
     use crate::scan::ends_record;
+    use shoal_text::csv::Quotes;
 
     proptest! {
         #[test]

@@ -13,23 +13,8 @@ pub fn age(seconds: f64) -> String {
 
 /// Parses a size such as `1536`, `1.5KiB`, `2 GiB` or `64M`. `K`, `M`, `G` and `T` are powers of 1024.
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
-    let text = text.trim();
-    let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let factor: u64 = match unit.trim().to_ascii_lowercase().as_str() {
-        "" | "b" => 1,
-        "k" | "kb" | "kib" => 1 << 10,
-        "m" | "mb" | "mib" => 1 << 20,
-        "g" | "gb" | "gib" => 1 << 30,
-        "t" | "tb" | "tib" => 1 << 40,
-        _ => return Err(format!("'{unit}' is not a unit; B, KiB, MiB, GiB and TiB are")),
-    };
-    let number: f64 = number.parse().map_err(|_| format!("'{text}' is not a size; 512MiB is one"))?;
-    let bytes = number * factor as f64;
-    if bytes < 1.0 || bytes > i64::MAX as f64 {
-        return Err(format!("'{text}' is not a size between 1 byte and 8 EiB"));
-    }
-    Ok(bytes as u64)
+    shoal_types::units::parse_bytes(text)
+        .ok_or_else(|| format!("'{text}' is not a size between 1 byte and 8 EiB, such as 512MiB or 2GiB"))
 }
 
 /// Formats a number with its noun: `1 member`, `1,234 members`.

@@ -1,8 +1,6 @@
 //! What every module of a peer uses: the node with its configuration, clock and RPC
 //! client, and views of the members and the layout.
 
-use parking_lot::Mutex;
-
 pub mod actor_handle;
 pub mod background;
 pub mod client_load;

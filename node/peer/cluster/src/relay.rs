@@ -142,6 +142,6 @@ impl Relays {
 
     fn own_info(&self) -> PeerInfo {
         let addresses = self.addresses();
-        PeerInfo { id: self.local(), addresses, ..lock(&self.info).clone() }
+        PeerInfo { id: self.local(), addresses, ..self.info.lock().clone() }
     }
 }

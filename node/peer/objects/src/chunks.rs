@@ -1,7 +1,6 @@
 //! Writes and reads replicated chunks, and verifies them whenever they are read.
 
 pub(crate) mod availability;
-pub(crate) mod cache;
 pub(crate) mod circuit_breaker;
 pub(crate) mod guard;
 pub(crate) mod hedge_delay;
@@ -21,12 +20,14 @@ pub(crate) mod write_targets;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use shoal_budget::ClientBudget;
+use shoal_cache::ByteLru;
 use shoal_cluster::common::gauge::Gauge;
 use shoal_cluster::common::node::Node;
+use shoal_types::{ChunkId, HashedChunk};
 use tokio::sync::Semaphore;
 
-use crate::chunks::cache::ChunkCache;
 use crate::chunks::circuit_breaker::CircuitBreaker;
 use crate::chunks::guard::ChunkGuard;
 use crate::chunks::hedge_delay::HedgeDelay;
@@ -58,7 +59,8 @@ pub struct Chunks {
     /// The memory that clients and the flows of other peers may hold.
     pub client_budget: ClientBudget,
     first_piece_permits: Semaphore,
-    cache: ChunkCache,
+    /// Verified chunks of other peers, so that a task that reads a chunk range by range fetches it once.
+    cache: Mutex<ByteLru<ChunkId, HashedChunk>>,
     hedge_delay: HedgeDelay,
     range_reads: RangeReads,
     /// Slots for chunks that other peers put here.
@@ -82,7 +84,7 @@ impl Chunks {
             circuit_breaker: CircuitBreaker::default(),
             client_budget: ClientBudget::new(node.me),
             first_piece_permits: Semaphore::new(FIRST_PIECES_AT_ONCE),
-            cache: ChunkCache::new(bounds.chunk_cache_bytes),
+            cache: ByteLru::new(bounds.chunk_cache_bytes).into(),
             hedge_delay: HedgeDelay::new(),
             range_reads: RangeReads::default(),
             inbound_write_permits: Arc::new(Semaphore::new(bounds.inbound_chunks)),
@@ -110,7 +112,7 @@ impl Chunks {
                 bounds.lagging_bytes,
             ),
             Gauge::new("chunks being kept here", taken(&self.local_write_permits, KEEPING_AT_ONCE), KEEPING_AT_ONCE),
-            Gauge::new("cached chunk bytes", self.cache.bytes(), cached_max),
+            Gauge::new("cached chunk bytes", self.cache.lock().bytes() as usize, cached_max),
         ]
     }
 }

@@ -3,6 +3,7 @@
 use arrow::datatypes::Schema;
 use serde::{Deserialize, Serialize};
 use shoal_types::Result;
+use shoal_types::units::parse_bytes;
 
 use crate::TableMetadata;
 use crate::statistics::COLUMNS_MAX;
@@ -35,7 +36,7 @@ impl TableMetadata {
     }
 
     pub(crate) fn file_bytes_target(&self) -> Option<u64> {
-        parse_size(&self.setting(TARGET_FILE_SIZE)?)
+        parse_bytes(&self.setting(TARGET_FILE_SIZE)?)
     }
 
     fn indexed_columns(&self, schema: &Schema) -> Option<Vec<usize>> {
@@ -48,12 +49,4 @@ impl TableMetadata {
         let count: i32 = self.setting(INDEXED_COLUMNS)?.parse().ok()?;
         Some(stored.map(|(at, _)| at).take(count.try_into().unwrap_or(usize::MAX)).collect())
     }
-}
-
-/// Reads `104857600` or `100mb`.
-pub(crate) fn parse_size(text: &str) -> Option<u64> {
-    let text = text.strip_suffix('b').unwrap_or(text);
-    let mut units = [('k', 10), ('m', 20), ('g', 30)].into_iter();
-    let (count, shift) = units.find_map(|(unit, shift)| Some((text.strip_suffix(unit)?, shift))).unwrap_or((text, 0));
-    count.trim().parse::<u64>().ok()?.checked_mul(1 << shift).filter(|bytes| *bytes > 0)
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
+use shoal_types::units::parse_bytes;
 use shoal_types::{Error, Result};
 
 use crate::TableMetadata;
-use crate::file_tuning::{INDEXED_COLUMNS, STATISTICS_COLUMNS, TARGET_FILE_SIZE, parse_size};
+use crate::file_tuning::{INDEXED_COLUMNS, STATISTICS_COLUMNS, TARGET_FILE_SIZE};
 use crate::protocol::{FEATURE_PROPERTIES, READER_VERSION, WRITER_VERSION};
 
 pub(crate) const APPEND_ONLY: &str = "delta.appendOnly";
@@ -218,7 +219,7 @@ fn checked_value(key: &str, value: String) -> Result<String> {
         INDEXED_COLUMNS if !matches!(value.parse::<i32>(), Ok(-1..)) => {
             Err(not_understood(key, &value, "write a number of columns, or '-1' for all"))
         }
-        TARGET_FILE_SIZE if parse_size(&value).is_none() => {
+        TARGET_FILE_SIZE if parse_bytes(&value).is_none() => {
             Err(not_understood(key, &value, "write a size, such as '256mb'"))
         }
         READER_VERSION if !matches!(value.parse::<u32>(), Ok(1..=3)) => {

@@ -215,7 +215,12 @@ async fn a_file_that_cannot_be_read_is_told_with_the_line_and_the_remedy() {
             "types => {'a': 'VARCHAR'}",
         ),
         (b"a,b\n1,x\n2,\"y\n3,\"z\"\n", "", "line 3: a quote opens here, and is closed only in the", "quote => ''"),
-        (b"a,b\n1,x\n2,'y\n3,z\n", ", quote => ''''", "line 3: a value begins with a quote that is never", "quote => ''"),
+        (
+            b"a,b\n1,x\n2,'y\n3,z\n",
+            ", quote => ''''",
+            "line 3: a value begins with a quote that is never",
+            "quote => ''",
+        ),
         (b"a,b\n1,x\n2,\"y\n3,z\n", "", "line 3: a value begins with a quote that is never closed", "quote => ''"),
         (b"Sales 2024\nregion,n\nNord,5\nOst,6\n", "", "'Sales 2024', which looks like a title", "skip => 1"),
     ] {

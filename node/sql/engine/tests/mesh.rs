@@ -132,16 +132,16 @@ impl Mesh {
 
     pub(super) fn put_cut(&self, name: &str, bytes: impl Into<Bytes>, limits: CutLimits) {
         let manifest = self.store(name, bytes.into(), limits);
-        self.objects.files.lock().unwrap().insert(name.into(), manifest);
+        self.objects.files.lock().insert(name.into(), manifest);
     }
 
     pub(super) fn lose(&self, name: &str) {
-        self.objects.files.lock().unwrap().remove(name);
+        self.objects.files.lock().remove(name);
     }
 
     /// Copies all objects below a folder, as `shoal cp -r` does.
     pub(super) fn copy_folder(&self, from: &str, to: &str) {
-        let mut files = self.objects.files.lock().unwrap();
+        let mut files = self.objects.files.lock();
         for (name, manifest) in files.clone() {
             if let Some(path) = name.strip_prefix(from) {
                 files.insert(format!("{to}{path}"), manifest);
@@ -189,7 +189,7 @@ impl Mesh {
             for cut in cuts {
                 let id = ChunkId::of(&cut);
                 chunks.push(ChunkRef { id, bytes: cut.len() as u32 });
-                self.objects.chunks.lock().unwrap().insert(id, cut);
+                self.objects.chunks.lock().insert(id, cut);
             }
         }
         Manifest {
@@ -205,7 +205,7 @@ impl Mesh {
     }
 
     pub(super) fn chunks_of(&self, name: &str) -> usize {
-        self.objects.files.lock().unwrap()[name].chunks.len()
+        self.objects.files.lock()[name].chunks.len()
     }
 
     pub(super) async fn sql(self: &Arc<Self>, sql: &str) -> Result<Answer> {
@@ -328,7 +328,7 @@ impl Mesh {
     }
 
     fn read(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<Bytes> {
-        let chunks = self.objects.chunks.lock().unwrap();
+        let chunks = self.objects.chunks.lock();
         let bytes = chunks.get(&chunk).ok_or(Error::ChunkLost { chunk })?;
         self.bytes_read
             .fetch_add(range.map_or(bytes.len() as u64, |(start, end)| (end - start).into()), Ordering::SeqCst);
@@ -356,7 +356,7 @@ impl Planning for Asker {
     }
 
     fn resolve(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
-        let objects = self.0.objects.files.lock().unwrap();
+        let objects = self.0.objects.files.lock();
         let glob = Glob::new(&table).unwrap().compile_matcher();
         let is_named = |name: &String| {
             let stem = name.rsplit('/').next().unwrap().split('.').next().unwrap();

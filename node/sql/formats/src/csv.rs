@@ -18,9 +18,9 @@ pub mod values;
 use serde::{Deserialize, Serialize};
 
 pub use columns::{ParsedColumn, column};
+pub use lines::line_of;
 pub use options::ColumnRef;
 pub use options::CsvOptions;
-pub use lines::line_of;
 use shoal_text::csv::Syntax;
 pub use shoal_text::csv::delimiter::{HEAD_BYTES, first_records, separator};
 pub use shoal_text::csv::{Quotes, RecordFit, RecordParser, STRAY_QUOTE, TextRecords};

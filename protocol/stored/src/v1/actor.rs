@@ -169,7 +169,13 @@ impl From<StoredJobSpec> for JobSpec {
             StoredJobSpec::Task { front_end, request, title } => {
                 let job = super::rust_job::upgrade(&front_end, &request, &title);
                 // A malformed name fails that job when it starts. The actor's state still opens.
-                Self::Task(job.unwrap_or(RustJob { title, task: front_end, version: 0, builds: BuildRule::Any, request }))
+                Self::Task(job.unwrap_or(RustJob {
+                    title,
+                    task: front_end,
+                    version: 0,
+                    builds: BuildRule::Any,
+                    request,
+                }))
             }
             StoredJobSpec::Function(function) => Self::Function(function),
         }

@@ -357,7 +357,7 @@ impl Database {
 impl Drop for Database {
     /// Closing is a commit, which outdates the saved checksums.
     fn drop(&mut self) {
-        if let Some(OpenDatabase { redb, checksums }) = self.open.get_mut().ok().and_then(Option::take)
+        if let Some(OpenDatabase { redb, checksums }) = self.open.get_mut().take()
             && guarded(|| Ok(redb.close()?)).is_ok()
         {
             self.save_checksums(&checksums);

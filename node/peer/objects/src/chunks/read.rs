@@ -93,7 +93,7 @@ impl Chunks {
                 None
             }
         };
-        let cached = self.cache.get(chunk);
+        let cached = self.cache.lock().get(&chunk).cloned();
         let is_cached = cached.is_some();
         let whole = match (cached, range) {
             (Some(whole), _) => whole,
@@ -110,7 +110,7 @@ impl Chunks {
         };
         // A download would only push out what tasks and readers of ranges come back for.
         if asked.is_some() || whole.bytes().len() <= DOWNLOAD_CACHED_BYTES_MAX {
-            self.cache.put(whole.clone());
+            self.cache.lock().insert(whole.id(), whole.clone(), whole.bytes().len() as u64);
         }
         if let (Some(copies), false) = (lost, self.has_injected(InjectedBug::RepairTrusts)) {
             self.heal_in_background(whole.clone(), copies);

@@ -28,10 +28,8 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 pub(super) fn serve(tasks: fn() -> Tasks) -> ! {
     // A second caller waits here until the process exits.
     static SERVING: Mutex<()> = Mutex::new(());
-    let first_caller = SERVING.lock();
-    if first_caller.is_ok()
-        && let Err(failure) = run(tasks)
-    {
+    let _first_caller = SERVING.lock();
+    if let Err(failure) = run(tasks) {
         // The peer puts the end of the standard error into its message.
         let _ = writeln!(io::stderr(), "the worker cannot serve its peer: {failure}");
     }

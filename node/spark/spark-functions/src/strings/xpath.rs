@@ -49,7 +49,7 @@ fn xpath(call: &FunctionCall<'_>, returns: &SparkType) -> Result<Expr> {
 fn run(arguments: &KernelArguments<'_>) -> Result<ArrayRef> {
     let (texts, path) = (arguments.text(0)?, syntax::parse(arguments.constant_text(1)?)?);
     let is_complete = arguments.is_complete();
-    let evaluate = |row: usize| -> Result<Option<(Evaluator<'_>, Value)>> {
+    let evaluate = |row: usize| -> Result<Option<(Evaluator, Value)>> {
         if !is_complete(row) || texts.value(row).is_empty() {
             return Ok(None);
         }

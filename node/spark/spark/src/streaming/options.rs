@@ -9,6 +9,7 @@ use arrow::datatypes::{ArrowPrimitiveType, IntervalMonthDayNanoType};
 use shoal_engine::BatchLimit;
 use shoal_spark_functions::{CastMode, cast_array};
 use shoal_spark_plan::{FormatOptions, SparkType, spark_error, unsupported};
+use shoal_types::units::parse_bytes;
 use shoal_types::{Error, Result};
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
@@ -81,11 +82,4 @@ pub(super) fn plain_folder(path: &str) -> Result<String> {
         "" => Err(illegal_argument(format_args!("'{path}' is no path for a stream."))),
         folder => Ok(folder.into()),
     }
-}
-
-fn parse_bytes(text: &str) -> Option<u64> {
-    let text = text.trim().to_lowercase();
-    let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit()).unwrap_or(text.len()));
-    let power = ["", "k", "m", "g", "t"].iter().position(|it| *it == unit.strip_suffix('b').unwrap_or(unit))?;
-    number.parse::<u64>().ok()?.checked_mul(1 << (10 * power)).filter(|bytes| *bytes > 0)
 }

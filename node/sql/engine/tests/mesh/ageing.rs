@@ -18,14 +18,14 @@ impl Mesh {
     /// Makes all commits so much older. An engine that has kept a table still waits for its own clock.
     pub(crate) fn age_tables(&self, ms: i64) {
         for name in self.names().into_iter().filter(|name| name.contains("/_delta_log/0")) {
-            let content = self.objects.content(&self.objects.files.lock().unwrap()[&name]);
+            let content = self.objects.content(&self.objects.files.lock()[&name]);
             let aged = if name.ends_with(".json") { aged_entry(&content, ms) } else { aged_checkpoint(content, ms) };
             self.objects.put(&name, aged);
         }
     }
 
     pub(crate) fn stored_bytes(&self) -> u64 {
-        self.objects.files.lock().unwrap().values().map(|manifest| manifest.bytes).sum()
+        self.objects.files.lock().values().map(|manifest| manifest.bytes).sum()
     }
 
     /// The names that listings have returned since the last call.

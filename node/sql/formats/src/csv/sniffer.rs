@@ -3,12 +3,14 @@
 use std::collections::HashSet;
 
 use arrow::datatypes::DataType;
-use shoal_text::csv::delimiter::{HEAD_BYTES, Preamble, common_width, first_records, guess_delimiter, is_spaced, separator};
+use shoal_text::csv::delimiter::{
+    HEAD_BYTES, Preamble, common_width, first_records, guess_delimiter, is_spaced, separator,
+};
 use shoal_types::Format;
 
+use super::Quotes;
 use super::header::{Cells, FirstRecord, judge_first_record};
 use super::preamble::{first_record_offset, first_row_offset};
-use super::Quotes;
 use super::units::UnitLines;
 use super::values::{DecimalMark, float, holds, may_be_thousands, widen_to_hold};
 use super::{CsvDialect, CsvOptions, RecordParser, ValueFormats, shorten_value};

@@ -2,8 +2,8 @@
 
 use arrow::datatypes::DataType;
 use shoal_formats::csv::{
-    ColumnRef, CsvDialect, CsvOptions, ParsedColumn, RecordFit, RecordParser, STRAY_QUOTE, SniffedHeader, column, shorten_value,
-    sql_type,
+    ColumnRef, CsvDialect, CsvOptions, ParsedColumn, RecordFit, RecordParser, STRAY_QUOTE, SniffedHeader, column,
+    shorten_value, sql_type,
 };
 use shoal_types::{Error, Result};
 

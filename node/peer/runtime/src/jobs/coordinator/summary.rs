@@ -1,11 +1,11 @@
 //! What a coordinator tells of its job: events, progress, and what it waits for.
 
-use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobGraph, JobState, JobSummary, JobWait, JobWork, PeerId};
+use shoal_types::{Error, ErrorClass, JobDetails, JobEvent, JobGraph, JobState, JobSummary, JobWait, JobWork};
 
 use super::{CoordinatorPhase, CoordinatorState};
 use crate::jobs::coordinator::follower_link::CoordinatorNote;
 use crate::jobs::record::title::without_url_secrets;
-use crate::jobs::{Jobs, without_events};
+use crate::jobs::without_events;
 
 impl CoordinatorState {
     pub(super) fn happened(&mut self, event: JobEvent) {

@@ -1,10 +1,10 @@
 //! The answers in one keeper's memory. The least recently used ones make room.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use shoal_cache::ByteLru;
 use shoal_types::ResultKey;
 
 /// How long equal jobs wait for the one that computes. It may be dead, or have a low priority or a slow client.
@@ -44,27 +44,21 @@ enum Entry {
     TooLarge,
 }
 
-#[derive(Default)]
 pub(super) struct AnswerCache {
-    /// Each with the number of its last use.
-    entries: BTreeMap<ResultKey, (u64, Entry)>,
-    by_use: BTreeMap<u64, ResultKey>,
-    uses: u64,
-    bytes: u64,
-    bytes_max: u64,
+    entries: ByteLru<ResultKey, Entry>,
 }
 
 impl AnswerCache {
     pub(super) fn new(bytes_max: u64) -> Self {
-        Self { bytes_max, ..Self::default() }
+        Self { entries: ByteLru::new(bytes_max) }
     }
 
     pub(super) fn is_on(&self) -> bool {
-        self.bytes_max > 0
+        self.entries.bytes_max() > 0
     }
 
     pub(super) fn clear(&mut self) {
-        *self = Self::new(self.bytes_max);
+        *self = Self::new(self.entries.bytes_max());
     }
 
     pub(super) fn handle(&mut self, key: ResultKey, request: KeeperRequest, now: Duration) -> KeeperReply {
@@ -72,14 +66,14 @@ impl AnswerCache {
         if !self.is_on() {
             return KeeperReply::Off;
         }
-        let (entry, reply) = match (request, self.remove(key)) {
+        let (entry, reply) = match (request, self.entries.remove(&key)) {
             (KeeperRequest::Find, None) => (Entry::Claimed(now + CLAIM_TIME), Claimed),
             (KeeperRequest::Find, Some(Entry::Claimed(until))) => {
                 (Entry::Claimed(until), if now < until { Pending } else { Claimed })
             }
             (KeeperRequest::Find, Some(Entry::Kept(answer))) => (Entry::Kept(answer.clone()), Found(answer)),
             (KeeperRequest::Keep(answer), Some(Entry::Claimed(_))) => {
-                let fits = answer.len() as u64 + ENTRY_BYTES <= self.bytes_max;
+                let fits = answer.len() as u64 + ENTRY_BYTES <= self.entries.bytes_max();
                 // A copy, since the buffer may be larger than the answer.
                 (if fits { Entry::Kept(Bytes::copy_from_slice(&answer)) } else { Entry::TooLarge }, Nothing)
             }
@@ -89,27 +83,9 @@ impl AnswerCache {
             (_, Some(entry)) => (entry, Nothing),
             (_, None) => return Nothing,
         };
-        self.insert(key, entry);
+        let bytes = entry.bytes();
+        self.entries.insert(key, entry, bytes);
         reply
-    }
-
-    fn insert(&mut self, key: ResultKey, entry: Entry) {
-        self.uses += 1;
-        self.bytes += entry.bytes();
-        self.entries.insert(key, (self.uses, entry));
-        self.by_use.insert(self.uses, key);
-        while self.bytes > self.bytes_max
-            && let Some((_, oldest)) = self.by_use.pop_first()
-        {
-            self.remove(oldest);
-        }
-    }
-
-    fn remove(&mut self, key: ResultKey) -> Option<Entry> {
-        let (used, entry) = self.entries.remove(&key)?;
-        self.by_use.remove(&used);
-        self.bytes -= entry.bytes();
-        Some(entry)
     }
 }
 

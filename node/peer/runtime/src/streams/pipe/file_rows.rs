@@ -127,7 +127,8 @@ fn grown_line(bytes: &[u8], start: &mut usize) -> Option<RejectedRecord> {
 fn cut_record(bytes: &[u8], start: usize, intake: &Intake, is_json: bool) -> Option<usize> {
     let (last, last_line) = (intake.rejected.last()?, whole_lines(bytes).max(start));
     let record = last.record.as_bytes();
-    let is_open = if is_json { record.starts_with(b"{") && !record.ends_with(b"}") } else { has_open_quote(bytes, record) };
+    let is_open =
+        if is_json { record.starts_with(b"{") && !record.ends_with(b"}") } else { has_open_quote(bytes, record) };
     let before = bytes.trim_ascii_end().strip_suffix(record).filter(|before| before.len() >= start);
     if let Some(before) = before.filter(|it| is_open && whole_lines(it) == it.len() && count_lines(it) == last.place) {
         return Some(before.len());

@@ -6,9 +6,9 @@ use std::ops::Range;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_chunker::CutLimits;
+use shoal_ports::{Planning, TableFile};
 use shoal_text::csv::delimiter::{HEAD_BYTES, separator};
 use shoal_text::encoding::mark_bytes;
-use shoal_ports::{Planning, TableFile};
 use shoal_types::{ChunkRef, Error, Format, Result, wire};
 
 use super::boundary::LOOKBACK_BYTES_MAX;

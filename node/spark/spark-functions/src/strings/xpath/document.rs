@@ -1,19 +1,22 @@
 //! Parses XML into a flat list of nodes, without recursion. As in Spark, prefixes need not be declared.
 
 use datafusion::common::Result;
+use quick_xml::escape::resolve_xml_entity;
+use quick_xml::events::{BytesStart, Event};
+use quick_xml::{Reader, XmlVersion};
 
 use super::invalid;
 use crate::by_row::check_value_size;
 use crate::refusal;
 
 /// The root comes first. An element is followed by its attributes, and then by what is inside it.
-pub(super) struct XmlDocument<'a> {
-    pub nodes: Vec<XmlNode<'a>>,
+pub(super) struct XmlDocument {
+    pub nodes: Vec<XmlNode>,
 }
 
-pub(super) struct XmlNode<'a> {
+pub(super) struct XmlNode {
     pub kind: NodeKind,
-    pub name: &'a str,
+    pub name: String,
     /// `None` for elements and the root.
     pub value: Option<String>,
     pub parent: usize,
@@ -30,71 +33,69 @@ pub(super) enum NodeKind {
     Comment,
 }
 
-struct XmlParser<'a> {
-    rest: &'a str,
-    nodes: Vec<XmlNode<'a>>,
+const ATTRIBUTES_MAX: usize = 10_000;
+
+#[derive(Default)]
+struct TreeBuilder {
+    nodes: Vec<XmlNode>,
     open: usize,
     has_element: bool,
 }
 
-impl<'a> XmlDocument<'a> {
-    pub(super) fn parse(text: &'a str) -> Result<Self> {
-        let mut parser = XmlParser { rest: text, nodes: Vec::new(), open: 0, has_element: false };
-        parser.push(NodeKind::Root, "", None);
-        while !parser.rest.is_empty() || parser.open != 0 || !parser.has_element {
-            if parser.rest.starts_with("<!DOCTYPE") {
-                return Err(refusal("XML with a DOCTYPE", "remove it with regexp_replace"));
-            }
-            check_value_size(size_of_val(parser.nodes.as_slice()))?;
-            let at = text.len() - parser.rest.len();
-            parser.part().ok_or_else(|| invalid(format!("Invalid XML document, at byte {at} of: {text:.200}")))?;
+impl XmlDocument {
+    pub(super) fn parse(text: &str) -> Result<Self> {
+        let (mut reader, mut tree) = (Reader::from_str(text), TreeBuilder::default());
+        reader.config_mut().expand_empty_elements = true;
+        tree.push(NodeKind::Root, "", None);
+        loop {
+            check_value_size(size_of_val(tree.nodes.as_slice()))?;
+            let at = reader.buffer_position();
+            let added = match reader.read_event() {
+                Ok(Event::DocType(_)) => return Err(refusal("XML with a DOCTYPE", "remove it with regexp_replace")),
+                Ok(Event::Eof) if tree.open == 0 && tree.has_element => break,
+                event => event.ok().and_then(|event| tree.add(event)),
+            };
+            added.ok_or_else(|| invalid(format!("Invalid XML document, at byte {at} of: {text:.200}")))?;
         }
-        parser.nodes[0].end = parser.nodes.len();
-        Ok(Self { nodes: parser.nodes })
+        tree.close();
+        Ok(Self { nodes: tree.nodes })
     }
 }
 
-impl<'a> XmlParser<'a> {
-    fn part(&mut self) -> Option<()> {
-        if self.eat("<?") {
-            self.until("?>").map(drop)
-        } else if self.eat("<!--") {
-            self.until("-->").map(|text| self.push(NodeKind::Comment, "", Some(text.into())))
-        } else if self.eat("<![CDATA[") {
-            self.until("]]>").and_then(|text| self.text(line_feeds(text)))
-        } else if self.eat("</") {
-            (self.until(">")?.trim_end() == self.nodes[self.open].name && self.open != 0).then(|| self.close())
-        } else if self.eat("<") {
-            self.start_tag()
-        } else {
-            let text = self.take_while(|letter| letter != '<')?;
-            self.text(unescape(&line_feeds(text))?)
+impl TreeBuilder {
+    /// Returns `None` if the event makes the document invalid.
+    fn add(&mut self, event: Event<'_>) -> Option<()> {
+        match event {
+            Event::Start(tag) => self.start_element(&tag)?,
+            Event::End(_) => self.close(),
+            Event::Text(text) => self.text(&text.xml10_content())?,
+            Event::CData(text) => self.text(&text.xml10_content())?,
+            Event::GeneralRef(reference) => match reference.resolve_char_ref().ok()? {
+                Some(letter) => self.text(letter.encode_utf8(&mut [0; 4]))?,
+                None => self.text(resolve_xml_entity(&reference)?)?,
+            },
+            Event::Comment(text) => self.push(NodeKind::Comment, "", Some(text.xml10_content().into_owned())),
+            Event::Decl(_) | Event::PI(_) => {}
+            Event::Empty(_) | Event::DocType(_) | Event::Eof => return None,
         }
+        Some(())
     }
 
-    fn start_tag(&mut self) -> Option<()> {
-        const ATTRIBUTES_MAX: usize = 10_000;
-        let name = self.take_while(is_in_name).filter(|_| self.open != 0 || !self.has_element)?;
+    fn start_element(&mut self, tag: &BytesStart<'_>) -> Option<()> {
+        let name = Some(tag.name().0).filter(|name| is_name(name) && (self.open != 0 || !self.has_element))?;
         self.push(NodeKind::Element, name, None);
         (self.open, self.has_element) = (self.nodes.len() - 1, true);
-        loop {
-            self.rest = self.rest.trim_start();
-            let Some(name) = self.take_while(is_in_name) else { break };
-            let equals = self.take_while(|letter| letter != '"' && letter != '\'')?;
-            let quote = ["\"", "'"].into_iter().find(|quote| self.eat(quote))?;
-            let value = self.until(quote).filter(|value| equals.trim() == "=" && !value.contains('<'))?;
-            self.push(NodeKind::Attribute, name, Some(unescape(&line_feeds(value).replace(['\n', '\t'], " "))?));
-            if self.nodes.len() - self.open > ATTRIBUTES_MAX {
-                return None;
-            }
-        }
+        let mut attributes = tag.attributes();
+        let attributes = attributes.with_checks(false).take(ATTRIBUTES_MAX);
+        let mut attributes = attributes.collect::<Result<Vec<_>, _>>().ok().filter(|all| all.len() < ATTRIBUTES_MAX)?;
         // Java keeps them in the order of their names.
-        self.nodes[self.open + 1..].sort_by_key(|attribute| attribute.name);
-        self.nodes.iter_mut().enumerate().skip(self.open + 1).for_each(|(at, attribute)| attribute.end = at + 1);
-        if self.eat("/") {
-            self.close();
+        attributes.sort_by_key(|attribute| attribute.key.0);
+        for attribute in attributes {
+            let name = Some(attribute.key.0).filter(|name| is_name(name) && !attribute.value.contains('<'))?;
+            let value = attribute.normalized_value(XmlVersion::Implicit1_0).ok()?;
+            self.push(NodeKind::Attribute, name, Some(value.into_owned()));
         }
-        self.eat(">").then_some(())
+        Some(())
     }
 
     fn close(&mut self) {
@@ -102,36 +103,19 @@ impl<'a> XmlParser<'a> {
         self.open = self.nodes[self.open].parent;
     }
 
-    fn text(&mut self, text: String) -> Option<()> {
+    fn text(&mut self, text: &str) -> Option<()> {
         match self.nodes.last_mut()? {
             _ if self.open == 0 => return text.trim().is_empty().then_some(()),
             XmlNode { kind: NodeKind::Text, value: Some(before), parent, .. } if *parent == self.open => {
-                before.push_str(&text)
+                before.push_str(text)
             }
-            _ => self.push(NodeKind::Text, "", Some(text)),
+            _ => self.push(NodeKind::Text, "", Some(text.into())),
         }
         Some(())
     }
 
-    fn push(&mut self, kind: NodeKind, name: &'a str, value: Option<String>) {
-        self.nodes.push(XmlNode { kind, name, value, parent: self.open, end: self.nodes.len() + 1 });
-    }
-
-    fn eat(&mut self, start: &str) -> bool {
-        self.rest.strip_prefix(start).inspect(|rest| self.rest = rest).is_some()
-    }
-
-    fn until(&mut self, end: &str) -> Option<&'a str> {
-        let (before, rest) = self.rest.split_once(end)?;
-        self.rest = rest;
-        Some(before)
-    }
-
-    /// Takes at least one character.
-    fn take_while(&mut self, test: fn(char) -> bool) -> Option<&'a str> {
-        let (taken, rest) = self.rest.split_at(self.rest.find(|letter| !test(letter)).unwrap_or(self.rest.len()));
-        self.rest = rest;
-        (!taken.is_empty()).then_some(taken)
+    fn push(&mut self, kind: NodeKind, name: &str, value: Option<String>) {
+        self.nodes.push(XmlNode { kind, name: name.into(), value, parent: self.open, end: self.nodes.len() + 1 });
     }
 }
 
@@ -139,25 +123,6 @@ pub(super) fn is_in_name(letter: char) -> bool {
     letter.is_alphanumeric() || "_-.:".contains(letter)
 }
 
-fn line_feeds(text: &str) -> String {
-    text.replace("\r\n", "\n").replace('\r', "\n")
-}
-
-fn unescape(text: &str) -> Option<String> {
-    let mut parts = text.split('&');
-    let mut plain = String::from(parts.next()?);
-    for part in parts {
-        let (entity, rest) = part.split_once(';')?;
-        plain.push(match entity {
-            "lt" => '<',
-            "gt" => '>',
-            "amp" => '&',
-            "quot" => '"',
-            "apos" => '\'',
-            _ if let Some(digits) = entity.strip_prefix("#x") => char::from_u32(u32::from_str_radix(digits, 16).ok()?)?,
-            _ => char::from_u32(entity.strip_prefix('#')?.parse().ok()?)?,
-        });
-        plain.push_str(rest);
-    }
-    Some(plain)
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(is_in_name)
 }

@@ -39,8 +39,8 @@ impl Value {
     }
 }
 
-pub(super) struct Evaluator<'a> {
-    pub document: XmlDocument<'a>,
+pub(super) struct Evaluator {
+    pub document: XmlDocument,
     work: Cell<usize>,
 }
 
@@ -52,8 +52,8 @@ struct Context {
     last: usize,
 }
 
-impl<'a> Evaluator<'a> {
-    pub(super) fn new(document: XmlDocument<'a>) -> Self {
+impl Evaluator {
+    pub(super) fn new(document: XmlDocument) -> Self {
         Self { document, work: Cell::new(0) }
     }
 
@@ -121,7 +121,7 @@ impl<'a> Evaluator<'a> {
                 (at == start || (node.kind == NodeKind::Attribute) == (step.axis == Axis::Attribute))
                     && node.name.split(':').next() != Some("xmlns")
                     && step.kind.is_none_or(|kind| kind == node.kind)
-                    && step.name.is_none_or(|name| name == local_name(node.name))
+                    && step.name.is_none_or(|name| name == local_name(&node.name))
             });
             reached.extend(self.filter(nodes, &step.predicates)?);
         }
@@ -212,7 +212,8 @@ impl<'a> Evaluator<'a> {
         let given = |index: usize| arguments.get(index).unwrap_or(&current);
         let (text, number) = (|index| self.text(given(index)), |index| self.number(given(index)));
         let rounded = |index| number(index).map(|number| (number + 0.5).floor());
-        let node_name = || given(0).nodes().map(|nodes| nodes.first().map_or("", |at| self.document.nodes[*at].name));
+        let node_name =
+            || given(0).nodes().map(|nodes| nodes.first().map_or("", |at| self.document.nodes[*at].name.as_str()));
         Ok(match (name, arguments.len()) {
             ("true" | "false", 0) => Boolean(name == "true"),
             ("boolean", 1) => Boolean(given(0).is_true()),
