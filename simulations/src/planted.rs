@@ -214,7 +214,7 @@ fn for_each_bug<T: Send>(work: impl Fn(Bug) -> T + Sync) -> Vec<(Bug, T)> {
             thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, work).unwrap();
         }
     });
-    done.into_inner().unwrap()
+    done.into_inner()
 }
 
 #[test]

@@ -7,23 +7,18 @@
 //! | nothing, and the name itself is live | a source, a materialized view or a sink |
 //! | none of these | plain files, if any |
 
-mod dependent_views;
+pub(crate) mod dependent_views;
 mod entry_lookup;
-mod function_list;
-mod function_manual;
 mod function_trust;
-mod information_schema;
 mod joint_reads;
+mod kept_folders;
 mod macros;
-mod narrowed_query;
-mod pg_catalog;
 mod plain_folders;
 mod private_changes;
-mod read_committed;
 pub(crate) mod scratch;
 mod session_view;
+pub(crate) mod uncommitted_files;
 mod view;
-mod view_binding;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -32,21 +27,20 @@ use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::{Mutex, MutexGuard};
 use shoal_delta::{DeltaLog, Snapshot, walk_folder};
 use shoal_ports::{LiveStore, Planning, StoredFile, TableFile, TableStore};
-use shoal_sql::{INFORMATION_SCHEMA, Session, TEMPORARY_SCHEMA, TableName, ViewBody};
+use shoal_sql::{Session, TEMPORARY_SCHEMA, TableName};
 use shoal_types::{Error, ErrorCode, Live, LiveKind, Result, is_remote_url};
 
 pub use self::entry_lookup::{EntryFacts, EntryLookup};
-pub(crate) use self::function_list::is_built_in;
 pub(crate) use self::macros::macro_file;
-pub(crate) use self::pg_catalog::{CatalogFacts, DetailsCache};
+use self::uncommitted_files::is_written_for_table;
 pub(crate) use self::view::ViewDefinition;
-use crate::planner::{Planner, is_written_for_table};
+use crate::state::Planner;
 
 /// The file that makes a schema without tables visible.
 pub(crate) const SCHEMA_FILE: &str = "_shoal_schema";
 
 /// The folders that are looked into at the same time.
-const LOOKUPS_AT_ONCE: usize = 16;
+pub(crate) const LOOKUPS_AT_ONCE: usize = 16;
 
 /// How many files are read to prove that their schema exists.
 const PROBED_FILES_MAX: usize = 16;
@@ -55,16 +49,16 @@ const PROBED_FILES_MAX: usize = 16;
 pub(crate) struct Catalog<'a> {
     pub planner: &'a Planner,
     pub planning: &'a Arc<dyn Planning>,
-    store: Option<Arc<dyn TableStore>>,
-    seen: Mutex<HashMap<String, Option<CatalogEntry>>>,
-    seen_live: Mutex<HashMap<String, Option<Arc<Live>>>>,
-    plain_folders: plain_folders::PlainFolders,
-    read_tables: joint_reads::ReadTables,
+    pub(crate) store: Option<Arc<dyn TableStore>>,
+    pub(crate) seen: Mutex<HashMap<String, Option<CatalogEntry>>>,
+    pub(crate) seen_live: Mutex<HashMap<String, Option<Arc<Live>>>>,
+    pub(crate) plain_folders: plain_folders::PlainFolders,
+    pub(crate) read_tables: joint_reads::ReadTables,
     /// The views whose columns were found to mean what they did.
-    checked_views: Mutex<HashSet<String>>,
+    pub(crate) checked_views: Mutex<HashSet<String>>,
     /// The statement changes it as it is planned.
-    session: Option<Mutex<Session>>,
-    planned_entries: Mutex<Vec<private_changes::PlannedEntry>>,
+    pub(crate) session: Option<Mutex<Session>>,
+    pub(crate) planned_entries: Mutex<Vec<private_changes::PlannedEntry>>,
 }
 
 #[derive(Clone)]
@@ -252,23 +246,6 @@ impl<'a> Catalog<'a> {
         }
     }
 
-    /// Returns what a name stands for if it is a view of SQL.
-    pub(crate) async fn view_body(&self, folder: &str) -> Result<Option<ViewBody>> {
-        if folder.split_once('/') == Some((INFORMATION_SCHEMA, "functions")) {
-            return Box::pin(function_list::rows(self)).await.map(Some);
-        }
-        if let Some((INFORMATION_SCHEMA, table)) = folder.split_once('/') {
-            return Box::pin(information_schema::rows(self, table)).await.map(Some);
-        }
-        Ok(match self.entry(folder).await? {
-            Some(CatalogEntry::View(view, _)) if !view.is_opaque => {
-                self.check_binding(folder, &view).await?;
-                Some(view.body()?)
-            }
-            Some(CatalogEntry::View(..) | CatalogEntry::Table(_) | CatalogEntry::Live(_)) | None => None,
-        })
-    }
-
     /// Returns the visible folders in `folder`; for the empty name these are the schemas.
     pub(crate) async fn folders(&self, folder: &str) -> Result<Vec<String>> {
         let Some(store) = &self.store else { return Ok(Vec::new()) };
@@ -300,7 +277,7 @@ impl<'a> Catalog<'a> {
         Err(cause)
     }
 
-    fn is_temporary_schema(&self, folder: &str) -> bool {
+    pub(crate) fn is_temporary_schema(&self, folder: &str) -> bool {
         self.session.is_some() && folder == TEMPORARY_SCHEMA
     }
 

@@ -36,9 +36,13 @@ use self::time_slices::in_time_slices;
 use self::version::version;
 use crate::config::EngineConfig;
 use crate::front_end::{FrontEnd, FrontEnds};
-use crate::planner::{Fragment, PlanCache, Planner, SessionPool};
+use crate::memory::budget::MemoryBudget;
+use crate::planner::Fragment;
+use crate::session::pool::SessionPool;
 use crate::session::{functions, settings};
-use crate::task::{BuildSides, MemoryBudget, PerStage, WorkerContext};
+use crate::state::Planner;
+use crate::state::plan_cache::PlanCache;
+use crate::task::{BuildSides, PerStage, WorkerContext};
 
 /// The number of an output's frames that are encoded ahead of the transport.
 const FRAMES_AHEAD: usize = 4;
@@ -124,7 +128,7 @@ impl Engine {
         let budget = Arc::new(MemoryBudget::new(peer, config.working_memory_bytes, Arc::clone(&columns)));
         let planner = Planner {
             plans: PlanCache::new(config.plan_cache_bytes),
-            key_indexes: crate::live::KeyIndexCache::new(config.column_cache_bytes / 2),
+            key_indexes: crate::state::key_indexes::KeyIndexCache::new(config.column_cache_bytes / 2),
             config,
             footers,
             version: version(),

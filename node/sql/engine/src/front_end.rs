@@ -16,9 +16,9 @@ mod merge_clause;
 mod outer_references;
 mod registry;
 mod sql;
+pub(crate) mod summarize;
 mod table_options;
 mod table_request;
-mod text_casts;
 mod write_request;
 
 use arrow::array::RecordBatch;
@@ -39,7 +39,6 @@ pub(crate) use self::sql::{QueryDerivation, SqlQuery};
 pub use self::table_options::{ChangeShape, TableOptions};
 pub(crate) use self::table_request::{DeclaredSchemas, OptionalTable, TableFiles};
 pub use self::table_request::{FileChooser, TableRequest, declared_schema, partition_columns, table_files};
-pub(crate) use self::text_casts::{is_tick_count, read_cast_texts, respell_intervals, text_cast_functions};
 pub use self::write_request::{WriteCodec, WriteFormat, WriteMode, WriteRequest};
 
 /// Parses the queries of one language. See [`Engine::with_front_ends`](crate::Engine::with_front_ends).

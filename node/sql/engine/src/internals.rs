@@ -3,27 +3,27 @@
 use bytes::Bytes;
 use shoal_types::{LiveDefinition, QuerySource, Result, wire};
 
-use crate::live::LiveFacts;
+use crate::planner::live::LiveFacts;
 use crate::planner::{Fragment, FragmentBody, SingleTaskFragment, Sink};
 
 pub use crate::engine::time_slices::{in_time_slices, next_budget};
 pub use crate::engine::version::version_with_hasher;
+pub use crate::memory::budget::{MemoryAccount, MemoryBudget};
+pub use crate::memory::{SHARED_TABLE, TaskMemory};
+pub use crate::operators::partition_counts::{query_partitions, shuffle_partitions};
+pub use crate::operators::windows::with_own_windows;
 pub use crate::planner::codec::decimal_constants::with_scaled_constant;
-pub use crate::planner::partition_counts::{query_partitions, shuffle_partitions};
 pub use crate::planner::program::input::{LINE_BYTES_MAX, argument, folder_of, names_below};
 pub use crate::planner::program::resume::{ExistingOutput, split_output};
 pub use crate::planner::program::row_tasks::task_starts;
 pub use crate::planner::program::splits::{START_BYTES, TASKS_MAX, group_by_cost, group_by_count};
-pub use crate::planner::session_pool::{SessionPool, register};
-pub use crate::planner::stored_options::check_reading;
-pub use crate::planner::text_columns::names;
+pub use crate::planner::tables::stored_options::check_reading;
+pub use crate::planner::tables::text_columns::names;
+pub use crate::session::pool::{SessionPool, register};
+pub use crate::session::values::assign::assign;
+pub use crate::session::values::lossless::is_lossless;
 pub use crate::session::{SessionResources, planning_state, running_state};
-pub use crate::statements::lossless::is_lossless;
 pub use crate::task::balance::{InputSizes, divide, place};
-pub use crate::task::budget::{MemoryAccount, MemoryBudget};
-pub use crate::task::memory::{SHARED_TABLE, TaskMemory};
-pub use crate::task::windows::with_own_windows;
-pub use crate::writer::assign::assign;
 
 /// Encodes a query without tables as a single task, planned by the engine of this version.
 pub fn single_task_fragment(engine: &str, source: QuerySource) -> Result<Bytes> {

@@ -16,35 +16,27 @@
 //!
 //! See `docs/design/planner.md` and `docs/design/execution.md`.
 //!
-//! # Crates
-//!
-//! The engine consists of seven crates. The middle five do not use each other.
-//!
-//! ```text
-//!                                shoal-engine
-//!                          statements, stages, tasks
-//! shoal-sql     shoal-optimizer    shoal-tables       shoal-delta    shoal-exec
-//! parse, bind   functions, rules   files to batches   tables' logs   operators, exchange
-//!                                shoal-arrow
-//!                         errors, type names, batches
-//! ```
-//!
 //! # Modules
 //!
-//! - `engine` and `config`: [`Engine`] and [`EngineConfig`].
-//! - `front_end`: query languages ([`FrontEnd`]). SQL is built in.
-//! - `statements`: one file for each statement that is more than a query.
-//! - `catalog`: the tables and views that names stand for.
-//! - `postgres`: the functions of PostgreSQL's dialect.
-//! - `python_calls`: runs the Python functions of SQL.
-//! - `live`: reads sources and materialized views, and computes their steps.
-//! - `writer`: turns rows into files, and commits them.
-//! - `keys`: checks commits against primary, unique and foreign keys.
-//! - `kept_rows`: keeps the rows of a query for later ones.
-//! - `planner`: turns a query into the stages of a job.
-//! - `task`: runs one task within its memory.
+//! Each module imports only from those above it in this list (`tests/layering.rs`). `docs/design/crates.md` describes
+//! the crates that the engine builds on.
+//!
+//! - `config`, `tpch` and `postgres`: [`EngineConfig`], the TPC-H queries, and the functions of PostgreSQL's dialect.
+//! - `memory`: the memory budget of a task.
+//! - `operators`: the plan nodes that the engine adds.
 //! - `session`: DataFusion's settings, rules and functions.
-//! - `tpch`: the TPC-H queries.
+//! - `python_calls`: runs the Python functions of SQL.
+//! - `relations`: what a query carries about relations that are not files.
+//! - `front_end`: query languages ([`FrontEnd`]). SQL is built in.
+//! - `state`: what the planner remembers from one query to the next.
+//! - `catalog`: the tables and views that names stand for.
+//! - `keys`: checks commits against primary, unique and foreign keys.
+//! - `writer`: turns rows into files, and commits them.
+//! - `planner`: turns a query into the stages of a job. It calls itself for views and subqueries.
+//! - `task`: runs one task.
+//! - `views`: creates materialized views, and computes their steps.
+//! - `statements`: one file for each statement that is more than a query.
+//! - `script`, `engine` and `internals`: scripts, [`Engine`], and what tests and benchmarks reach into.
 
 // Planning nests futures deeply, and the compiler looks through all of them for `Send`.
 #![recursion_limit = "256"]
@@ -54,30 +46,35 @@ mod config;
 mod engine;
 mod front_end;
 pub mod internals;
-mod kept_rows;
 mod keys;
-mod live;
+mod memory;
+mod operators;
 mod planner;
 mod postgres;
 mod python_calls;
+mod relations;
 mod script;
 mod session;
+mod state;
 mod statements;
 mod task;
 mod tpch;
+mod views;
 mod writer;
 
+pub use crate::operators::arrange::Arrangement;
+pub use crate::operators::long_chains::{is_deep_expression, split_deep_projections};
+pub use crate::relations::kept_rows::{KeptId, KeptRows};
+pub use crate::session::pipe::pipe_through;
 pub use config::EngineConfig;
 pub use engine::Engine;
 pub use front_end::{
     FileChooser, FrontEnd, FrontEndFunctions, ParsedQuery, QueryEvaluator, RowUse, TableRequest, WriteCodec,
     WriteFormat, WriteMode, WriteRequest, declared_schema, table_files,
 };
-pub use kept_rows::{KeptId, KeptRows};
+pub use planner::lines_above_rows;
 pub use planner::stored_csv_options;
 pub use planner::stream_request::{DeltaHead, NewFileInfo, STREAM_FOLDER, StreamRequest};
-pub use planner::{Arrangement, is_deep_expression, split_deep_projections};
-pub use planner::{lines_above_rows, pipe_through};
 pub use session::{PlainSession, plain_query, plain_session};
 pub use shoal_arrow::answer_reader::{AnswerReader, read_frames};
 pub use shoal_arrow::fingerprint::fingerprint;

@@ -10,64 +10,31 @@
 //!                                                              └ cannot be cut ─▶ single-task plan
 //! ```
 
-mod answer_cache;
-mod arrange;
-mod assign_partitions;
-mod balancing;
-mod broadcast_small_sides;
-mod cancellable_rules;
 pub(crate) mod codec;
 mod constant_job;
 mod context;
-mod cut_into_stages;
-mod database_table;
-pub(crate) mod delta_table;
 mod description;
-mod distributable;
-mod eager_aggregation;
 mod equivalences;
 mod evaluator;
 mod fallback;
-mod fragment;
-mod group_top;
-mod iceberg_table;
-mod infer_missing_columns;
-mod key_sample;
+pub(crate) mod kept_rows;
+pub(crate) mod live;
 mod logical_plan;
-mod long_chains;
-mod optional_table;
-mod oversized_broadcasts;
-mod parse_cache;
-pub(crate) mod partition_counts;
-mod physical_rules;
-mod pipe;
-mod plan_cache;
-mod plan_shapes;
+mod narrowed_query;
+pub(crate) mod output_guard;
 mod prepared_query;
 pub(crate) mod program;
 mod program_chain;
-mod range_sort;
 mod requests;
-mod reusable;
-mod reuse_stages;
-mod roundtrip_check;
-mod scalar_subqueries;
-mod semi_join_reduction;
-pub(crate) mod session_pool;
+pub(crate) mod rewrites;
 mod single_task;
 mod sink;
-mod skip_remote_partitions;
 mod skipped_rows;
-mod small_streams;
-mod stage_draft;
-mod stage_traits;
-mod state;
-pub(crate) mod stored_options;
+pub(crate) mod stages;
 pub(crate) mod stream_request;
-pub(crate) mod text_columns;
-mod top_groups;
-mod top_k_threshold;
-mod uncommitted_files;
+pub(crate) mod system_tables;
+pub(crate) mod tables;
+mod view_binding;
 mod view_snapshot;
 
 use std::collections::BTreeSet;
@@ -84,35 +51,32 @@ use shoal_sql::Session;
 use shoal_tables::snapshot::ByteSource;
 use shoal_types::{Error, FragmentId, JobPlan, ProgramNeeds, Result};
 
-pub use arrange::Arrangement;
-pub(crate) use arrange::has_fixed_partitions;
-pub(crate) use balancing::{BalancedInput, Balancing};
-pub(crate) use cancellable_rules::{CancellablePlanner, CancellableRule};
-pub(crate) use codec::{ShoalCodec, decode_plan};
-pub(crate) use context::PlannedJob;
-pub(crate) use delta_table::FileSelection;
-pub(crate) use fragment::{Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment, with_answer_metadata};
-pub(crate) use logical_plan::TableOpener;
-pub use long_chains::{is_deep_expression, split_deep_projections};
-pub(crate) use oversized_broadcasts::PlanIdentity;
-pub(crate) use pipe::PipePlanner;
-pub use pipe::pipe_through;
-pub(crate) use plan_cache::PlanCache;
-pub(crate) use prepared_query::{PreparedQuery, TargetFiles, several_at_once};
-pub(crate) use session_pool::{SessionPool, register, settle_types};
-pub(crate) use sink::Sink;
-pub(crate) use state::Planner;
-pub(crate) use stored_options::check_reading;
-pub use stored_options::{lines_above_rows, stored_csv_options};
-pub(crate) use uncommitted_files::is_written_for_table;
-
 use self::context::{PlanningContext, title_of};
 use self::fallback::Fallback;
-use self::partition_counts::{query_partitions, shuffle_partitions};
-use self::physical_rules::finish_physical_plan;
-use self::reuse_stages::ReusedStages;
-use self::stage_draft::StageDraft;
-use crate::session::set_broadcast_by_estimate;
+use self::rewrites::expand_arrangements::expand_for_stages;
+use self::rewrites::physical_rules::finish_physical_plan;
+use self::rewrites::{
+    broadcast_small_sides, eager_aggregation, range_sort, scalar_subqueries, top_groups, top_k_threshold,
+};
+pub(crate) use self::stages::balancing::{BalancedInput, Balancing};
+pub(crate) use self::stages::fragment::{
+    Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment, with_answer_metadata,
+};
+use self::stages::reuse_stages::ReusedStages;
+use self::stages::stage_draft::StageDraft;
+use self::stages::{balancing, cut_into_stages, fragment, reusable, small_streams};
+pub(crate) use self::tables::delta_table::FileSelection;
+pub(crate) use self::tables::stored_options::check_reading;
+pub use self::tables::stored_options::{lines_above_rows, stored_csv_options};
+use crate::operators::{arrange, partition_counts};
+use crate::session::{pipe, set_broadcast_by_estimate};
+use crate::state::oversized_broadcasts::PlanIdentity;
+use crate::state::{Planner, plan_cache};
+pub(crate) use codec::{ShoalCodec, decode_plan};
+pub(crate) use context::PlannedJob;
+pub(crate) use logical_plan::TableOpener;
+pub(crate) use prepared_query::{PreparedQuery, TargetFiles, several_at_once};
+pub(crate) use sink::Sink;
 
 /// Workers take no longer fragment.
 const FRAGMENT_BYTES_MAX: usize = 128 << 20;
@@ -258,7 +222,7 @@ impl PlanningContext<'_> {
     async fn physical_plan(&self, logical: LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, Fallback> {
         let logical = Box::pin(scalar_subqueries::evaluate_scalar_subqueries(self, logical)).await?;
         let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;
-        let plan = Box::pin(arrange::expand_for_stages(self, plan)).await?;
+        let plan = Box::pin(expand_for_stages(self, plan)).await?;
         let plan = Box::pin(broadcast_small_sides::broadcast_small_sides(self, plan)).await?;
         Ok(finish_physical_plan(plan).map_err(planning_error)?)
     }

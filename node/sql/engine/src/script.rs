@@ -11,7 +11,7 @@ use shoal_ports::Planning;
 use shoal_sql::{ScriptJob, ScriptStatement, Session};
 use shoal_types::{Error, ErrorCode, JobPlan, QuerySource, Result};
 
-use crate::planner::Planner;
+use crate::state::Planner;
 use crate::statements::plan_source;
 
 /// The largest answer that is copied into the script's plan.

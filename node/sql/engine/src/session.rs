@@ -1,5 +1,10 @@
 //! Configures DataFusion's sessions for planning and for tasks, and a plain one for comparison.
 
+pub(crate) mod cancellable_rules;
+pub(crate) mod pipe;
+pub(crate) mod pool;
+pub(crate) mod values;
+
 use std::collections::HashMap;
 use std::num::NonZeroUsize;
 use std::path::Path;
@@ -23,13 +28,19 @@ use object_store::ObjectStore;
 use shoal_arrow::batches::BATCH_ROWS;
 use shoal_exec::operators::DemoteBroadcast;
 use shoal_optimizer::{JoinOrder, volatile};
+use shoal_sql::is_rewritten_function;
 use shoal_tables::snapshot::STORE_URL;
+use shoal_types::Result;
 
+use self::cancellable_rules::{CancellablePlanner, CancellableRule};
+use self::pipe::PipePlanner;
+use self::values::assign::assign_function;
+use self::values::single_match::single_match_function;
+use self::values::stored_value::stored_function;
+use self::values::text_casts::text_cast_functions;
+use self::values::z_order::z_order_function;
 use crate::config::EngineConfig;
-use crate::front_end::text_cast_functions;
-use crate::planner::{CancellablePlanner, CancellableRule, PipePlanner};
-use crate::task::TaskMemory;
-use crate::writer::{assign_function, single_match_function, stored_function, z_order_function};
+use crate::memory::TaskMemory;
 
 /// A join's build side up to this size is broadcast instead of shuffling both sides. Each peer builds its hash table
 /// once.
@@ -196,7 +207,7 @@ fn register_functions(state: &mut SessionState) {
     crate::postgres::register(state);
     let of_writers = [
         assign_function(),
-        crate::writer::load_function(),
+        self::values::load::load_function(),
         single_match_function(),
         stored_function(),
         z_order_function(),
@@ -227,4 +238,14 @@ pub fn plain_session(threads: NonZeroUsize) -> SessionContext {
 #[inline(never)]
 pub fn plain_query<'a>(session: &'a PlainSession, sql: &'a str) -> BoxFuture<'a, DfResult<Vec<RecordBatch>>> {
     Box::pin(async move { session.sql(sql).await?.collect().await })
+}
+
+/// Whether a bare name is that of a function, and so of no macro.
+pub(crate) fn is_built_in(name: &str) -> bool {
+    let state = functions();
+    state.scalar_functions().contains_key(name)
+        || state.aggregate_functions().contains_key(name)
+        || state.window_functions().contains_key(name)
+        || state.higher_order_functions().contains_key(name)
+        || is_rewritten_function(name)
 }

@@ -23,12 +23,11 @@ mod foreign_definition;
 mod history;
 mod in_session;
 mod insert;
-pub(crate) mod lossless;
 mod macros;
 mod managed_tables;
 mod optimize;
-mod output_guard;
 mod partition_overwrite;
+mod read_committed;
 mod read_set;
 mod referenced_keys;
 mod rename;
@@ -49,7 +48,6 @@ mod show_tables;
 mod split_merge;
 mod stored_formats;
 mod stored_types;
-mod summarize;
 mod table_statement;
 mod transaction;
 mod undrop;
@@ -65,19 +63,17 @@ use shoal_types::{JobPlan, QuerySource, Result};
 
 use crate::catalog::Catalog;
 use crate::front_end::SqlQuery;
-use crate::kept_rows::{self, KeepStep};
-use crate::planner::{Planner, Sink};
+use crate::planner::Sink;
+use crate::planner::kept_rows::{self};
+use crate::state::Planner;
+use crate::writer::keep::KeepStep;
 
 pub use catalog_change::{CatalogChange, catalog_folder, schema_drop_check};
 pub(crate) use delivery::{MissingTable, plan_delivery};
-pub(crate) use explain::stage_texts;
 pub use foreign_definition::ForeignDefinition;
-pub(crate) use output_guard::OutputChange;
 pub(crate) use repeated::{find_commit, may_follow_conflict};
-pub(crate) use summarize::summarize;
 pub(crate) use transaction::is_commit;
 pub(crate) use undrop::purge_expired;
-pub(crate) use upkeep::UpkeepTimes;
 
 /// Plans the job of a source of any front end.
 pub(crate) async fn plan_source(

@@ -1,19 +1,23 @@
 //! Runs one task: one partition of a stage's plan, from its inputs to its buckets.
 
 pub(crate) mod balance;
-pub(crate) mod budget;
 mod build_sides;
 mod join_keys;
 mod kept_answer;
-pub(crate) mod memory;
 mod output_digest;
 mod per_stage;
 mod template;
-pub(crate) mod windows;
 
-pub(crate) use budget::MemoryBudget;
+use crate::memory::TaskMemory;
+use crate::memory::budget::{MemoryAccount, MemoryBudget};
+use crate::operators::windows;
+use crate::planner::{
+    Balancing, FragmentBody, JoinKeys, PreparedQuery, ShoalCodec, SingleTaskFragment, Sink, StageFragment, decode_plan,
+};
+use crate::session::{SessionResources, runtime_env, task_context};
+use crate::state::Planner;
+use crate::state::oversized_broadcasts::PlanIdentity;
 pub(crate) use build_sides::BuildSides;
-pub(crate) use memory::TaskMemory;
 pub(crate) use per_stage::PerStage;
 pub(crate) use template::Templates;
 
@@ -49,12 +53,6 @@ use shoal_tables::parquet_scan::{ColumnCache, with_cached_columns, with_coded_ke
 use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_types::{Error, JobId, Query, Result, TaskReport, TaskSpec};
 
-use crate::planner::{
-    Balancing, FragmentBody, JoinKeys, PlanIdentity, Planner, PreparedQuery, ShoalCodec, SingleTaskFragment, Sink,
-    StageFragment, decode_plan,
-};
-use crate::session::{SessionResources, runtime_env, task_context};
-use budget::MemoryAccount;
 use build_sides::{Built, is_shared, shared_table, with_build_sides};
 use join_keys::{KeyWriter, in_scan, published};
 use output_digest::OutputDigest;

@@ -13,7 +13,6 @@
 //! Files without a name are given up with their job, so a statement that fails leaves nothing. A table in another
 //! store is the exception: its files are written in place. See `docs/design/writes.md`.
 
-pub(crate) mod assign;
 mod change_data;
 mod commit;
 mod compressor;
@@ -23,21 +22,14 @@ mod files;
 mod folder;
 mod identity;
 mod in_place;
+pub(crate) mod keep;
 mod lines;
-mod load;
 mod physical_names;
-mod read_partitions;
 mod returned_rows;
 mod row_files;
 mod row_merge;
-mod row_rules;
-mod rule_evaluator;
 mod rules_step;
-mod single_match;
-mod stored_value;
-mod text_length;
 mod text_views;
-mod z_order;
 
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -54,23 +46,18 @@ use serde::{Deserialize, Serialize};
 use shoal_delta::{FileTuning, Transaction};
 use shoal_exec::programs::ProgramRunner;
 
-pub(crate) use self::assign::{assign, assign_function};
 pub(crate) use self::commit::{RowCounts, change_summary};
 pub(crate) use self::encoder::FileFormat;
 pub(crate) use self::exec::{WriteExec, WriteStep};
 pub(crate) use self::folder::FolderMode;
 pub(crate) use self::identity::{NumberedColumn, always_generated};
-pub(crate) use self::load::{LOAD, load_function};
-pub(crate) use self::read_partitions::{PartitionCondition, ReadPartitions};
 pub(crate) use self::row_merge::merge_rows;
-pub(crate) use self::row_rules::{RowRule, RowRules};
 pub(crate) use self::rules_step::JudgedRows;
 use self::rules_step::RulesStep;
-pub(crate) use self::single_match::{several_matches, single_match_function};
-pub(crate) use self::stored_value::{computed_columns, stored_function};
-pub(crate) use self::z_order::z_order_function;
 use crate::keys::RelatedNames;
-use crate::planner::has_fixed_partitions;
+use crate::operators::arrange::has_fixed_partitions;
+use crate::session::values::read_partitions::{PartitionCondition, ReadPartitions};
+use crate::session::values::row_rules::RowRules;
 
 /// The rows of a partitioned table are spread over at most this many tasks.
 const PARTITIONED_WRITERS_MAX: usize = 64;

@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_sql::{Parameters, tables_read_by};
-use shoal_types::{Error, Live, LiveKind, Result, is_remote_url};
+use shoal_types::{Error, Live, LiveDefinition, LiveKind, PlannerVersion, Result, is_remote_url};
 
 use super::{Catalog, ViewDefinition};
-use crate::live::keeps_spellings;
 
 /// The folders that are asked for a view at the same time.
 const PROBES_AT_ONCE: usize = 64;
@@ -114,4 +113,9 @@ fn unless_unreadable<T: Default>(found: Result<T>) -> Result<T> {
         Err(Error::Invalid { .. } | Error::BadData { .. } | Error::Forbidden { .. }) => Ok(T::default()),
         found => found,
     }
+}
+
+/// Whether a view was created when dates and numbers in local spellings were read as text.
+pub(crate) fn keeps_spellings(definition: &LiveDefinition) -> bool {
+    definition.kind == LiveKind::View && definition.planner_version < PlannerVersion::CommonTypes
 }

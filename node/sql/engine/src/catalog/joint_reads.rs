@@ -19,7 +19,7 @@ pub(super) type ReadTables = futures::lock::Mutex<BTreeMap<String, CatalogTable>
 
 impl Catalog<'_> {
     /// Returns the table in the version that fits those which the statement has read so far.
-    pub(super) async fn fit_to_statement(&self, home: &str, table: CatalogTable) -> Result<CatalogTable> {
+    pub(crate) async fn fit_to_statement(&self, home: &str, table: CatalogTable) -> Result<CatalogTable> {
         let mut read = self.read_tables.lock().await;
         if let Some(known) = read.get(home) {
             return Ok(known.clone());

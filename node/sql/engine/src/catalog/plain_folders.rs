@@ -8,15 +8,15 @@ use parking_lot::{Mutex, MutexGuard};
 use shoal_ports::{StoredFile, TableFile};
 use shoal_types::{Error, ErrorClass, Result, is_remote_url};
 
+use super::uncommitted_files::is_written_for_table;
 use super::{Catalog, ViewDefinition};
-use crate::planner::is_written_for_table;
 
 /// A folder with more files is looked into step by step.
 const FILES_MAX: u32 = 1_000;
 
 /// The visible files of the folders that a statement has found to be plain.
 #[derive(Default)]
-pub(super) struct PlainFolders(Mutex<HashMap<String, Vec<TableFile>>>);
+pub(crate) struct PlainFolders(Mutex<HashMap<String, Vec<TableFile>>>);
 
 impl PlainFolders {
     pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<String, Vec<TableFile>>> {
@@ -26,7 +26,7 @@ impl PlainFolders {
 
 impl Catalog<'_> {
     /// Lists a folder that is not known as a table. If it has no log, later look-ups of the statement use the listing.
-    pub(super) async fn list_unknown_folder(&self, folder: &str) -> Result<()> {
+    pub(crate) async fn list_unknown_folder(&self, folder: &str) -> Result<()> {
         let is_shared = !self.is_in_transaction() && self.find_home(folder).as_deref() == Some(folder);
         let is_unknown = !self.planner.delta_snapshots.has_latest(folder) && !self.seen().contains_key(folder);
         let Some(store) = self.store.as_ref().filter(|_| is_shared && is_unknown && !is_remote_url(folder)) else {

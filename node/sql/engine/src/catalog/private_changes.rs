@@ -10,7 +10,7 @@ use super::scratch::{SCRATCH_LIFETIME_MS, new_scratch_id, scratch_root, temporar
 use super::{Catalog, CatalogEntry, ViewDefinition};
 
 /// A pending entry that a statement may write.
-pub(super) struct PlannedEntry {
+pub(crate) struct PlannedEntry {
     home: String,
     name: String,
     /// Whether the statement's job writes it, and not its planner.

@@ -12,7 +12,7 @@ use shoal_types::{Error, QuerySource, Result};
 
 use super::scratch::{is_in_scratch, is_usable};
 use super::{Catalog, CatalogEntry, CatalogTable};
-use crate::planner::Planner;
+use crate::state::Planner;
 
 impl<'a> Catalog<'a> {
     /// Returns the catalogue of a source's session, and the source with no more of the session than its meaning
@@ -199,7 +199,7 @@ impl<'a> Catalog<'a> {
     }
 
     /// Returns the next parts of the names below a folder that only the session has.
-    pub(super) fn session_names_in(&self, folder: &str) -> Vec<String> {
+    pub(crate) fn session_names_in(&self, folder: &str) -> Vec<String> {
         let names = self.with_session(|session| {
             let temporary = session.temporary.keys().map(|name| format!("{TEMPORARY_SCHEMA}/{name}"));
             let changes = session.transaction.iter().map(|it| &it.changes);

@@ -53,7 +53,7 @@ impl ViewDefinition {
         }
     }
 
-    pub(super) fn body(&self) -> Result<ViewBody> {
+    pub(crate) fn body(&self) -> Result<ViewBody> {
         match self.settings {
             None => Ok(ViewBody::Definition(self.statement.clone())),
             Some(_) => self.source().map(ViewBody::InSession),

@@ -19,8 +19,9 @@ use shoal_types::{
 
 use super::Engine;
 use crate::front_end::SqlQuery;
-use crate::planner::{Fragment, PlanIdentity, check_reading};
+use crate::planner::{Fragment, check_reading};
 use crate::script::{plan_script, planned_source};
+use crate::state::oversized_broadcasts::PlanIdentity;
 use crate::statements::{
     CatalogChange, MissingTable, find_commit, is_commit, plan_delivery, plan_source, purge_expired,
 };

@@ -12,7 +12,8 @@ use shoal_ports::{
 use shoal_types::{Block, Format, Live, LiveDefinition, ObjectName, Result, Run, Segment};
 
 use super::Engine;
-use crate::live;
+use crate::planner::live;
+use crate::views;
 
 impl LiveCompute for Engine {
     fn intake(
@@ -45,7 +46,9 @@ impl LiveCompute for Engine {
         io: Arc<dyn StepIo>,
     ) -> BoxFuture<'static, Result<Intake>> {
         let (worker, name) = (Arc::clone(&self.worker), name.clone());
-        self.spawn(async move { live::intake_changes(&worker, name.as_str(), &source, (format, &records), &*io).await })
+        self.spawn(
+            async move { views::intake_changes(&worker, name.as_str(), &source, (format, &records), &*io).await },
+        )
     }
 
     fn with_columns(&self, of: &LiveDefinition, rows: Rows) -> BoxFuture<'static, Result<Rows>> {
@@ -79,11 +82,11 @@ impl LiveCompute for Engine {
 
     fn step(&self, step: Step, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Option<StepOutput>>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { Box::pin(live::step(&worker, &step, io.as_ref())).await })
+        self.spawn(async move { Box::pin(views::step(&worker, &step, io.as_ref())).await })
     }
 
     fn last_changes(&self, key: Vec<usize>, changes: Rows) -> BoxFuture<'static, Result<Rows>> {
-        self.spawn(async move { live::last_changes(&key, changes) })
+        self.spawn(async move { views::last_changes(&key, changes) })
     }
 
     fn deletions(
@@ -98,7 +101,7 @@ impl LiveCompute for Engine {
             (Arc::clone(&self.worker), name.clone(), futures::channel::mpsc::channel(0));
         let sent = self.spawn(async move {
             let known = known.as_ref().map(KnownRows::get).transpose()?;
-            live::send_deletions(&worker, name.as_str(), &source, (up_to, known), &*io, to).await
+            views::send_deletions(&worker, name.as_str(), &source, (up_to, known), &*io, to).await
         });
         appends.map(Ok).chain(sent.into_stream().filter_map(|sent| async { sent.err().map(Err) })).boxed()
     }
@@ -111,22 +114,22 @@ impl LiveCompute for Engine {
     ) -> BoxFuture<'static, Result<Option<KnownRows>>> {
         let (worker, name) = (Arc::clone(&self.worker), name.clone());
         self.spawn(async move {
-            Ok(live::KnownRows::read(&worker, name.as_str(), &source, &*io).await?.map(KnownRows::new))
+            Ok(views::KnownRows::read(&worker, name.as_str(), &source, &*io).await?.map(KnownRows::new))
         })
     }
 
     fn differences(&self, known: &KnownRows, changes: Rows) -> BoxFuture<'static, Result<Rows>> {
         let known = known.clone();
-        self.spawn(async move { known.get::<live::KnownRows>()?.differences(changes) })
+        self.spawn(async move { known.get::<views::KnownRows>()?.differences(changes) })
     }
 
     fn clean(&self, cleaning: Cleaning, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Vec<Option<Block>>>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { Box::pin(live::clean(&worker, &cleaning, io.as_ref())).await })
+        self.spawn(async move { Box::pin(views::clean(&worker, &cleaning, io.as_ref())).await })
     }
 
     fn merge(&self, merge: Merge, io: Arc<dyn StepIo>) -> BoxFuture<'static, Result<Run>> {
         let worker = Arc::clone(&self.worker);
-        self.spawn(async move { Box::pin(live::merge(&worker, &merge, io.as_ref())).await })
+        self.spawn(async move { Box::pin(views::merge(&worker, &merge, io.as_ref())).await })
     }
 }

@@ -18,8 +18,8 @@ use shoal_optimizer::{STORED_QUOTIENT_SCALE, convert_types, exact_digits, is_quo
 use shoal_sql::postgres::BARE_NUMERIC;
 use shoal_types::PlannerVersion;
 
-use crate::planner::settle_types;
 use crate::postgres::WHOLE_NUMERIC;
+use crate::session::pool::settle_types;
 
 /// A table holds a quotient in this type.
 const LONG_NUMERIC: DataType = DataType::Decimal128(DECIMAL128_MAX_PRECISION, STORED_QUOTIENT_SCALE);

@@ -34,13 +34,13 @@ use shoal_types::{Error, JobTerms, PlannerVersion, QuerySource, Result};
 
 use super::exact_arithmetic::{Quotients, with_bare_numerics, with_plain_types};
 use super::merge_clause::compute_merge_clause;
-use super::text_casts::read_cast_texts;
+use super::summarize::summarize;
 use super::{FrontEnd, IcebergOptions, ParsedQuery, RowUse, TableRequest};
-use crate::catalog::CatalogFacts;
-use crate::catalog::is_built_in;
-use crate::live::LiveRows;
 use crate::python_calls::{extract_python_calls, with_markers};
-use crate::statements::summarize;
+use crate::relations::live_rows::LiveRows;
+use crate::relations::pg_catalog::CatalogFacts;
+use crate::session::is_built_in;
+use crate::session::values::text_casts::read_cast_texts;
 
 /// SQL under one of [`SqlQuery::FRONT_ENDS`].
 pub(super) struct SqlFrontEnd(pub &'static str);

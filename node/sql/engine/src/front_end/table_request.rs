@@ -15,7 +15,7 @@ use shoal_tables::table::{PathReference, ReadOptions, TableSnapshot};
 use shoal_types::{Error, Result};
 
 use super::IcebergOptions;
-use crate::kept_rows::KeptRows;
+use crate::relations::kept_rows::KeptRows;
 
 /// A table that a query asks for.
 #[derive(Debug, Clone)]

@@ -38,12 +38,12 @@ use shoal_types::{StageId, TaskId, wire};
 
 pub(super) use self::encoder::{encode_in_segments, encode_plan, encode_with_branches_apart};
 pub(super) use self::wide_union::WideUnion;
-use super::arrange::{ArrangeExec, Arrangement};
 use super::equivalences::{EncodedEquivalences, EncodedOrdering};
-use super::reusable;
-use super::state::Planner;
+use super::stages::reusable;
 use crate::front_end::FunctionTables;
+use crate::operators::arrange::{ArrangeExec, Arrangement};
 use crate::session;
+use crate::state::Planner;
 use crate::writer::{WriteExec, WriteStep};
 
 /// The first byte of the reference to a function that wraps another for a window. The reference to that one ends it.

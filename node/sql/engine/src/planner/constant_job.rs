@@ -11,8 +11,8 @@ use shoal_types::{Error, JobPlan, Result, StagePlan, wire};
 
 use super::codec::{ShoalCodec, encode_plan};
 use super::context::title_of;
-use super::fragment::{Fragment, FragmentBody, JoinKeys, StageFragment};
-use super::state::Planner;
+use super::stages::fragment::{Fragment, FragmentBody, JoinKeys, StageFragment};
+use crate::state::Planner;
 
 impl Planner {
     /// Returns a job whose answer is the given rows.

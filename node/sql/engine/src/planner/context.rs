@@ -6,9 +6,9 @@ use shoal_ports::Planning;
 use shoal_tables::snapshot::{FileSnapshot, SnapshotStore};
 use shoal_types::JobPlan;
 
-use super::oversized_broadcasts::PlanIdentity;
-use super::session_pool::PooledSession;
-use super::state::Planner;
+use crate::session::pool::PooledSession;
+use crate::state::Planner;
+use crate::state::oversized_broadcasts::PlanIdentity;
 
 /// A job's title keeps this many characters of its query.
 const TITLE_CHARS_MAX: usize = 200;
@@ -23,7 +23,7 @@ pub(crate) struct PlannedJob {
 }
 
 /// The state that all steps of planning one query share.
-pub(super) struct PlanningContext<'a> {
+pub(crate) struct PlanningContext<'a> {
     pub planner: &'a Planner,
     pub state: PooledSession,
     pub store: Arc<SnapshotStore>,

@@ -13,9 +13,9 @@ use shoal_sql::{Parameters, Session};
 use shoal_types::{Error, Query, QuerySource, Result};
 
 use super::Sink;
-use super::state::Planner;
+use super::stages::stage_texts::stage_texts;
 use crate::catalog::Catalog;
-use crate::statements::stage_texts;
+use crate::state::Planner;
 
 impl Planner {
     pub(crate) async fn describe_source(

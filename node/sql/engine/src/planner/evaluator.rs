@@ -6,10 +6,10 @@ use shoal_arrow::answer_reader::read_frames;
 use shoal_arrow::async_method;
 use shoal_types::{Query, QuerySource, Result};
 
-use super::answer_cache::ANSWER_BYTES_MAX;
 use super::{PreparedQuery, Sink};
 use crate::catalog::Catalog;
 use crate::front_end::{ParsedQuery, QueryEvaluator};
+use crate::state::answer_cache::ANSWER_BYTES_MAX;
 
 impl Catalog<'_> {
     /// Lets a query [settle](ParsedQuery::settle), and takes snapshots of its tables.

@@ -17,17 +17,20 @@ use shoal_tables::snapshot::{ByteSource, FileSnapshot, SnapshotStore};
 use shoal_tables::table::{IpcStreamFile, MeshTable, OpenTable, TableSnapshot, open_streams, open_table};
 use shoal_types::{Error, Result, wire};
 
+use super::PreparedQuery;
+use super::kept_rows::{KeptFiles, is_kept};
+use super::live::{LiveSnapshot, plan_rows};
 use super::prepared_query::several_at_once;
-use super::session_pool::{PooledSession, register, settle_types};
-use super::state::Planner;
-use super::text_columns::{TextColumns, TextFindings};
+use super::tables::infer_missing_columns;
+use super::tables::text_columns::{TextColumns, TextFindings};
 use super::view_snapshot::ViewSnapshot;
-use super::{PreparedQuery, infer_missing_columns, query_partitions};
 use crate::front_end::{DeclaredSchemas, OuterReferences, ParsedQuery, SqlQuery, TableFiles};
-use crate::kept_rows::{KeptFiles, is_kept};
-use crate::live::{LiveRows, LiveSnapshot, expand, plan_rows};
+use crate::memory::TaskMemory;
+use crate::operators::partition_counts::query_partitions;
+use crate::relations::live_rows::{LiveRows, expand};
+use crate::session::pool::{PooledSession, register, settle_types};
 use crate::session::{SessionResources, TableBytes};
-use crate::task::TaskMemory;
+use crate::state::Planner;
 
 impl Planner {
     /// Returns the logical plan of a query, with the session and the store that it reads from.

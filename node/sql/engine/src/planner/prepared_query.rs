@@ -22,14 +22,14 @@ use shoal_tables::table::{
 use shoal_types::{Error, ErrorCode, Format, FragmentId, Query, QuerySource, Result, wire};
 
 use super::Sink;
-use super::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
-use super::session_pool::settle_types;
-use super::stored_options::apply_stored_options;
-use super::text_columns::DocumentOutputs;
+use super::live::{LiveLookup, LiveSnapshot};
+use super::tables::delta_table::{FileSelection, delta_table_snapshot, refuse_lake_folder};
+use super::tables::stored_options::apply_stored_options;
+use super::tables::text_columns::DocumentOutputs;
 use super::view_snapshot::ViewSnapshot;
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, no_table};
 use crate::front_end::{ParsedQuery, QueryDerivation, SqlQuery, TableRequest};
-use crate::live::{LiveLookup, LiveSnapshot};
+use crate::session::pool::settle_types;
 
 /// The tables of a query that are looked up or opened at the same time.
 const TABLES_AT_ONCE: usize = 8;

@@ -31,12 +31,12 @@ pub(super) use self::row_tasks::divide_rows;
 use super::Sink;
 use super::context::{PlannedJob, PlanningContext, title_of};
 use super::fallback::Fallback;
+use super::output_guard::OutputChange;
 use super::program_chain::ProgramChain;
-use super::state::Planner;
 use crate::catalog::Catalog;
 use crate::front_end::QueryDerivation;
 use crate::session::SessionResources;
-use crate::statements::OutputChange;
+use crate::state::Planner;
 
 /// The source of a job that may read any bucket.
 const SEVERAL_BUCKETS: &str = "*";
@@ -103,7 +103,8 @@ impl Planner {
         };
         let state = self.sessions.open(&resources, 1, Utc::now()).map_err(planning_error)?;
         let bytes = snapshots.iter().map(|snapshot| snapshot.bytes).sum();
-        let by_size = || super::shuffle_partitions(bytes, self.config.shuffle_bytes_target);
+        let by_size =
+            || crate::operators::partition_counts::shuffle_partitions(bytes, self.config.shuffle_bytes_target);
         let reducers = request.job.reducers.map_or_else(by_size, |reducers| reducers.max(1) as usize);
         let source = source_of(snapshots.iter());
         let plan = ProgramRequest { source, ..request }.steps(input, reducers).map_err(planning_error)?;

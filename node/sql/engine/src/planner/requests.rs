@@ -5,9 +5,9 @@ use std::sync::Arc;
 use shoal_ports::{Planning, SourceDescription, UntypedMessage};
 use shoal_types::{Error, QuerySource, Result, wire};
 
-use super::state::Planner;
 use crate::StreamRequest;
 use crate::catalog::{Catalog, EntryLookup};
+use crate::state::Planner;
 
 impl Planner {
     pub(crate) async fn answer(&self, request: UntypedMessage, planning: &Arc<dyn Planning>) -> Result<UntypedMessage> {

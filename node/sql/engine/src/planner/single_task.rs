@@ -12,12 +12,15 @@ use shoal_tables::snapshot::{ByteSource, SnapshotStore};
 use shoal_types::{JobPlan, ProgramNeeds, Result, StagePlan, wire};
 
 use super::context::{PlannedJob, title_of};
-use super::fragment::{Fragment, FragmentBody, SingleTaskFragment};
-use super::session_pool::PooledSession;
-use super::state::Planner;
-use super::{PreparedQuery, Sink, arrange, physical_rules, stage_traits};
+use super::rewrites::expand_arrangements::expand_for_one_task;
+use super::rewrites::physical_rules;
+use super::stages::fragment::{Fragment, FragmentBody, SingleTaskFragment};
+use super::stages::stage_traits;
+use super::{PreparedQuery, Sink};
 use crate::front_end::{QueryDerivation, SqlQuery};
-use crate::task::TaskMemory;
+use crate::memory::TaskMemory;
+use crate::session::pool::PooledSession;
+use crate::state::Planner;
 
 impl Planner {
     /// Returns a job of one task, whose fragment carries the query's source. `EXPLAIN` shows `why`.
@@ -89,5 +92,5 @@ impl Planner {
 async fn plan_with_one_partition(state: &SessionState, logical: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
     let logical = state.optimize(logical).and_then(check_arithmetic).map_err(planning_error)?;
     let plan = state.query_planner().create_physical_plan(&logical, state).await.map_err(planning_error)?;
-    arrange::expand_for_one_task(plan).and_then(physical_rules::for_one_task).map_err(planning_error)
+    expand_for_one_task(plan).and_then(physical_rules::for_one_task).map_err(planning_error)
 }

@@ -9,7 +9,7 @@ use shoal_database::{DatabaseWriteExec, PlannedWrite};
 use shoal_exec::programs::{ProgramExec, ProgramRunner, ProgramWork};
 
 use super::program_chain::ProgramChain;
-use crate::kept_rows::KeepStep;
+use crate::writer::keep::KeepStep;
 use crate::writer::{WriteExec, WritePlan, WriteStep};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

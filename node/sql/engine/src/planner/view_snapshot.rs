@@ -9,9 +9,9 @@ use shoal_tables::table::{PathReference, TableSnapshot};
 use shoal_types::{Error, QuerySource, Result};
 
 use super::PreparedQuery;
+use super::live::LiveSnapshot;
 use crate::catalog::{Catalog, CatalogEntry, ViewDefinition};
 use crate::front_end::{OptionalTable, QueryDerivation, TableRequest};
-use crate::live::LiveSnapshot;
 
 /// The most such views below each other. This also ends a cycle.
 const DEPTH_MAX: usize = 12;

@@ -12,7 +12,7 @@ use shoal_exec::operators::plain_schema;
 use shoal_exec::programs::{Pipe, PipeMode};
 use shoal_sql::PythonFunction;
 
-use crate::planner::pipe_through;
+use crate::session::pipe::pipe_through;
 
 /// The errors of `worker.py` begin so.
 const ERROR_MARK: &str = "Python error: ";

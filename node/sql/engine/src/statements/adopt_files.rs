@@ -22,8 +22,9 @@ use shoal_types::{Error, ErrorCode, JobPlan, Result};
 use super::create_table::{declared_fields, metadata};
 use super::request::{StatementRequest, rows_in};
 use crate::catalog::CatalogEntry;
-use crate::planner::delta_table::refuse_lake_folder;
-use crate::writer::{RowCounts, assign, change_summary};
+use crate::planner::tables::delta_table::refuse_lake_folder;
+use crate::session::values::assign::assign;
+use crate::writer::{RowCounts, change_summary};
 
 const FOOTERS_AT_ONCE: usize = 16;
 
@@ -49,7 +50,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, create: &CreateTable) -
         let what = "FROM FILES takes only names and types, outside of a transaction";
         return Err(Error::invalid(what, "add lengths, defaults and constraints afterwards, by ALTER TABLE"));
     };
-    super::OutputChange::CreateTable.check(folder, catalog.planning).await?;
+    crate::planner::output_guard::OutputChange::CreateTable.check(folder, catalog.planning).await?;
     let schema = Schema::new(declared_fields(request, columns).await?);
     let table = metadata(request, create, &schema)?;
     let mut stored = catalog.store()?.list(folder, None).await?;

@@ -8,10 +8,10 @@ use shoal_optimizer::depends_on_zone;
 use shoal_sql::{AssignedColumn, QueryPart};
 use shoal_types::Result;
 
-use super::lossless::is_lossless;
 use super::request::{ColumnMapping, StatementRequest};
 use crate::planner::PreparedQuery;
 use crate::postgres::never_rounds;
+use crate::session::values::lossless::is_lossless;
 
 impl StatementRequest<'_> {
     /// Returns the query that gives the rows for a table. `given` are the columns of `rows`.

@@ -23,7 +23,8 @@ use super::{schema_evolution, split_merge};
 use crate::catalog::CatalogTable;
 use crate::front_end::ChangeShape;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
-use crate::writer::{ReadPartitions, several_matches};
+use crate::session::values::read_partitions::ReadPartitions;
+use crate::session::values::single_match::several_matches;
 
 /// A file of the table in which rows match.
 pub(super) struct TouchedFile {

@@ -11,9 +11,10 @@ use shoal_types::{Error, ErrorCode, Format, JobPlan, LiveDefinition, LiveKind, R
 
 use super::request::StatementRequest;
 use crate::catalog::CatalogEntry;
-use crate::live::{RowsWriter, columns_of, intake};
 use crate::planner::Sink;
-use crate::writer::{RowCounts, assign, change_summary};
+use crate::planner::live::{RowsWriter, columns_of, intake};
+use crate::session::values::assign::assign;
+use crate::writer::{RowCounts, change_summary};
 
 /// Returns `None` if the statement is about anything else.
 pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> Result<Option<JobPlan>> {

@@ -9,10 +9,10 @@ use shoal_ports::{STAGING_FOLDER, StoredFile};
 use shoal_sql::{CopyTo, QueryPart};
 use shoal_types::{Error, Format, JobPlan, Result};
 
-use super::OutputChange;
 use super::request::{ColumnMapping, StatementRequest};
 use crate::front_end::WriteCodec;
 use crate::planner::Sink;
+use crate::planner::output_guard::OutputChange;
 use crate::writer::{FileFormat, FileLayout, FileNames, WriteDestination, WritePlan};
 
 pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Result<JobPlan> {

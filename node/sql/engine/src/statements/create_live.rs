@@ -17,7 +17,7 @@ use super::create_table::{claim_folder, name_is_taken};
 use super::create_view::refuse_aliases;
 use super::request::StatementRequest;
 use crate::catalog::CatalogEntry;
-use crate::live::define_view;
+use crate::views::define::define_view;
 
 type Options = BTreeMap<String, String>;
 

@@ -177,7 +177,7 @@ pub(super) async fn claim_folder(request: &StatementRequest<'_>) -> Result<()> {
     if request.catalog.is_overridden(folder) {
         return Ok(());
     }
-    super::OutputChange::CreateTable.check(folder, request.catalog.planning).await?;
+    crate::planner::output_guard::OutputChange::CreateTable.check(folder, request.catalog.planning).await?;
     if request.catalog.log(folder)?.finish_drop().await? == Some(DropEnd::Undropped) {
         request.catalog.forget(folder);
         return Err(name_is_taken(request, &request.catalog.require(request.name).await?));

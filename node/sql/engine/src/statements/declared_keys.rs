@@ -6,9 +6,10 @@ use shoal_sql::{DeclaredColumns, DeclaredKey, DeclaredKeyKind, TableName, quoted
 use shoal_types::{Error, ErrorCode, Result, is_remote_url};
 
 use super::repeated::uuid_of;
-use super::request::{StatementRequest, find_column};
+use super::request::StatementRequest;
 use crate::catalog::Catalog;
 use crate::keys::{KeyGuard, compared_type};
+use crate::session::values::lossless::find_column;
 
 /// Adds keys and identity columns to a definition. Its commit checks the rows.
 pub(super) async fn declare(

@@ -15,10 +15,12 @@ use uuid::Uuid;
 use super::request::StatementRequest;
 use super::stored_formats::{convert, takes_as_text};
 use super::upkeep::{Writer, keep_table};
-use super::{change_rows, create_table, insert, lossless};
+use super::{change_rows, create_table, insert};
 use crate::catalog::{Catalog, CatalogEntry};
-use crate::live::{columns_of, delivered_columns, key_columns};
-use crate::planner::Planner;
+use crate::planner::live::{columns_of, key_columns};
+use crate::session::values::lossless;
+use crate::state::Planner;
+use crate::views::added_columns::delivered_columns;
 use crate::writer::{RowCounts, change_summary};
 
 const CREATE: &str = "CREATE TABLE $table AS SELECT * FROM $input WHERE _append > $after AND _append <= $until";

@@ -10,7 +10,8 @@ use shoal_types::{JobPlan, Result};
 
 use super::request::batch;
 use crate::catalog::Catalog;
-use crate::planner::{Planner, PreparedQuery};
+use crate::planner::PreparedQuery;
+use crate::state::Planner;
 
 pub(super) async fn plan(planner: &Planner, query: &PreparedQuery, planning: &Arc<dyn Planning>) -> Result<JobPlan> {
     let schema = Catalog::new(planner, planning).schema_of(query).await?;

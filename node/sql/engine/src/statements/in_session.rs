@@ -13,7 +13,8 @@ use shoal_types::{JobPlan, QuerySource, Result};
 use super::request::batch;
 use super::{plan_statement, transaction};
 use crate::catalog::Catalog;
-use crate::planner::{Planner, with_answer_metadata};
+use crate::planner::with_answer_metadata;
+use crate::state::Planner;
 
 pub(super) async fn plan(
     planner: &Planner,

@@ -10,13 +10,15 @@ use shoal_ports::Records;
 use shoal_sql::{Insert, InsertColumns, QueryPart, TargetDefinition};
 use shoal_types::{Error, ErrorCode, Format, JobPlan, LiveDefinition, LiveKind, Result};
 
-use super::request::{ColumnMapping, StatementRequest, find_column, names, rows_in};
+use super::request::{ColumnMapping, StatementRequest, names, rows_in};
 use super::rules::target_definition;
 use super::{partition_overwrite, schema_evolution, upsert};
 use crate::catalog::CatalogEntry;
-use crate::live::{RowsWriter, columns_of, intake};
+use crate::planner::live::{RowsWriter, columns_of, intake};
 use crate::planner::{PreparedQuery, Sink};
-use crate::writer::{RowCounts, assign, change_summary};
+use crate::session::values::assign::assign;
+use crate::session::values::lossless::find_column;
+use crate::writer::{RowCounts, change_summary};
 
 pub(super) async fn plan(request: &StatementRequest<'_>, insert: &Insert) -> Result<JobPlan> {
     if let Some(CatalogEntry::Live(live)) = request.catalog.entry(&request.name.folder).await?

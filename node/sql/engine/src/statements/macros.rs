@@ -11,8 +11,8 @@ use shoal_types::{Error, ErrorCode, JobPlan, Result};
 use uuid::Uuid;
 
 use super::in_session::status;
-use crate::catalog::{Catalog, is_built_in, macro_file};
-use crate::session::functions;
+use crate::catalog::{Catalog, macro_file};
+use crate::session::{functions, is_built_in};
 
 pub(super) async fn plan(
     catalog: &Catalog<'_>,

@@ -15,7 +15,8 @@ use super::partition_overwrite::condition_of;
 use super::request::{ColumnMapping, StatementRequest};
 use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, Sink};
-use crate::writer::{PartitionCondition, WritePlan};
+use crate::session::values::read_partitions::PartitionCondition;
+use crate::writer::WritePlan;
 
 /// The files that one round takes. Its plan and its log entry name each of them.
 pub(super) const ROUND_FILES_MAX: usize = 10_000;

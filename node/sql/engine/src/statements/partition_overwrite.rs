@@ -20,7 +20,9 @@ use super::request::{StatementRequest, rows_in};
 use super::requested_write::check_comparable;
 use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, PreparedQuery};
-use crate::writer::{PartitionCondition, ReadPartitions, RowRule, WriteDestination, WritePlan};
+use crate::session::values::read_partitions::{PartitionCondition, ReadPartitions};
+use crate::session::values::row_rules::RowRule;
+use crate::writer::{WriteDestination, WritePlan};
 
 const OTHER_ROWS: &str = "replace other rows in one commit by BEGIN; DELETE …; INSERT …; COMMIT";
 

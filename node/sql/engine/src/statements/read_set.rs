@@ -23,9 +23,10 @@ use shoal_types::Result;
 
 use super::request::StatementRequest;
 use crate::catalog::CatalogEntry;
-use crate::live::LiveSnapshot;
 use crate::planner::PreparedQuery;
-use crate::writer::{ReadPartitions, WriteDestination, WritePlan};
+use crate::planner::live::LiveSnapshot;
+use crate::session::values::read_partitions::ReadPartitions;
+use crate::writer::{WriteDestination, WritePlan};
 
 impl StatementRequest<'_> {
     /// Adds what the query of a write reads to its transaction. An append that reads its table is not blind.

@@ -18,7 +18,7 @@ use super::transaction::is_commit;
 use super::{CatalogChange, ForeignDefinition};
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::front_end::{SqlQuery, WriteFormat};
-use crate::planner::Planner;
+use crate::state::Planner;
 use crate::writer::{RowCounts, change_summary};
 
 /// Returns the id of a statement's transaction: that of its job as a UUID, or a random one without a job.

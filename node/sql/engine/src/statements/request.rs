@@ -1,7 +1,7 @@
 //! A statement about a table while it is planned, and the steps that the planners of all such statements take.
 
 use arrow::array::{ArrayRef, RecordBatch};
-use arrow::datatypes::{FieldRef, Schema, SchemaRef};
+use arrow::datatypes::{Schema, SchemaRef};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 use shoal_delta::{ColumnRules, DataFile, DeltaLog, Isolation, Snapshot, StreamProgress, TableMetadata, Transaction};
@@ -12,9 +12,11 @@ use crate::catalog::Catalog;
 use crate::front_end::QueryDerivation;
 use crate::keys::{KeyGuard, RelatedNames};
 use crate::planner::{PreparedQuery, Sink, TargetFiles};
+use crate::session::values::lossless::find_column;
+use crate::session::values::read_partitions::ReadPartitions;
+use crate::session::values::row_rules::RowRules;
 use crate::writer::{
-    FileFormat, FileLayout, FileNames, NumberedColumn, ReadPartitions, RowCounts, RowRules, WriteDestination,
-    WritePlan, change_summary,
+    FileFormat, FileLayout, FileNames, NumberedColumn, RowCounts, WriteDestination, WritePlan, change_summary,
 };
 
 /// A statement about one table, while it is planned.
@@ -223,11 +225,6 @@ impl<'a> StatementRequest<'a> {
                 .with_code(ErrorCode::MissingColumn)
         })
     }
-}
-
-pub(super) fn find_column(schema: &Schema, name: &str) -> Option<usize> {
-    let is_like = |field: &FieldRef| field.name().to_lowercase() == name.to_lowercase();
-    schema.index_of(name).ok().or_else(|| schema.fields().iter().position(is_like))
 }
 
 pub(super) fn names(schema: &Schema) -> String {

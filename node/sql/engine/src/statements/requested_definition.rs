@@ -5,8 +5,9 @@ use shoal_delta::{ColumnMapping, Snapshot, TableMetadata};
 use shoal_types::{Error, Result};
 
 use super::create_table::storable_field;
-use super::request::{StatementRequest, find_column};
+use super::request::StatementRequest;
 use crate::front_end::{TableOptions, WriteRequest};
+use crate::session::values::lossless::find_column;
 
 pub(super) fn new_metadata(
     request: &StatementRequest<'_>,

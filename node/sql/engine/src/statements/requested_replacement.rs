@@ -8,7 +8,7 @@ use super::change_rows::touched_files;
 use super::request::StatementRequest;
 use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, PreparedQuery};
-use crate::writer::ReadPartitions;
+use crate::session::values::read_partitions::ReadPartitions;
 
 pub(super) struct Replacement {
     /// The files that it removes.

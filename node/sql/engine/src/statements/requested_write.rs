@@ -10,7 +10,6 @@ use shoal_delta::{Isolation, Snapshot, TableMetadata};
 use shoal_sql::{TableName, table_folder};
 use shoal_types::{Error, JobPlan, QuerySource, Result, shown_url};
 
-use super::OutputChange;
 use super::copy::has_output;
 use super::create_table::claim_folder;
 use super::request::{ColumnMapping, StatementRequest, rows_in};
@@ -20,6 +19,7 @@ use super::upkeep::{Writer, keep_table};
 use super::{repeated, requested_change};
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::front_end::{ParsedQuery, WriteFormat, WriteMode, WriteRequest};
+use crate::planner::output_guard::OutputChange;
 use crate::planner::{PreparedQuery, Sink};
 use crate::writer::{FileFormat, FileLayout, FileNames, FolderMode, WriteDestination, WritePlan};
 

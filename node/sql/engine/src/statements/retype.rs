@@ -9,7 +9,8 @@ use uuid::Uuid;
 use super::request::{ColumnMapping, StatementRequest};
 use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
-use crate::writer::{JudgedRows, RowRule, RowRules};
+use crate::session::values::row_rules::{RowRule, RowRules};
+use crate::writer::JudgedRows;
 
 /// The statement of the rewrite. Its query reads the given table, whatever name it has.
 const ALL_ROWS: &str = "OPTIMIZE all.rows";

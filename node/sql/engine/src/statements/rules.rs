@@ -9,7 +9,7 @@ use shoal_sql::{
 };
 use shoal_types::{Error, Result};
 
-use crate::writer::RowRules;
+use crate::session::values::row_rules::RowRules;
 
 /// Gives a new table all of its rules.
 pub(super) async fn declare_all(table: &mut TableMetadata, name: &TableName, columns: &DeclaredColumns) -> Result<()> {

@@ -12,10 +12,10 @@ use shoal_types::{Error, Result};
 
 use self::wider_type::wider_type;
 use super::create_table::storable_field;
-use super::lossless::is_lossless;
-use super::request::{StatementRequest, find_column};
+use super::request::StatementRequest;
 use super::retype::with_types;
 use crate::catalog::CatalogTable;
+use crate::session::values::lossless::{find_column, is_lossless};
 
 /// Widens the columns of the table that cannot hold the rows of an INSERT.
 pub(super) async fn widen_for_insert(request: &StatementRequest<'_>, insert: &Insert) -> Result<()> {

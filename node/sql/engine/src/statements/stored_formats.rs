@@ -9,10 +9,11 @@ use shoal_tables::spelling::{COLUMN_KEY, keep_as_text, needs_conversion};
 use shoal_types::{Error, Result, wire};
 use uuid::Uuid;
 
-use super::request::{StatementRequest, find_column};
+use super::request::StatementRequest;
 use super::retype::with_types;
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
-use crate::writer::RowRules;
+use crate::session::values::lossless::find_column;
+use crate::session::values::row_rules::RowRules;
 
 /// Converts the table of a request, if it needs that. The statement must not have read the table yet.
 pub(super) async fn convert(request: &StatementRequest<'_>) -> Result<()> {

@@ -24,7 +24,7 @@ use shoal_types::Result;
 
 use super::request::StatementRequest;
 use crate::planner::PreparedQuery;
-use crate::writer::LOAD;
+use crate::session::values::load::LOAD;
 
 /// A DOUBLE holds every decimal of so many digits.
 const DOUBLE_DIGITS: u8 = 15;

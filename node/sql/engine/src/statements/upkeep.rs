@@ -3,10 +3,8 @@
 //! It runs with the writer's rights and wherever the table lies, so no peer has to search for tables. Each task does
 //! a bounded amount of work, and its failure does not fail the write. See `docs/design/upkeep.md`.
 
-use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, MutexGuard};
 use shoal_arrow::wall_clock;
 use shoal_delta::{DeltaLog, Snapshot, Upkeep};
 use shoal_sql::TableName;
@@ -16,6 +14,7 @@ use shoal_types::{QuerySource, Result};
 use super::optimize::{GATHERED_BYTES_MAX, ROUND_FILES_MAX, run_round};
 use super::request::StatementRequest;
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable};
+use crate::state::upkeep_times::Task;
 
 /// The time between two vacuums, and between two cleanups of the log, unless their retention is shorter.
 const VACUUM_EVERY_MS: u64 = 3_600_000;
@@ -30,9 +29,6 @@ const COMPACTION_PAUSE_MS: u64 = 600_000;
 /// The files that are deleted before one write.
 const VACUUMED_FILES_MAX: usize = 5_000;
 
-/// The times that an engine remembers. Beyond that it forgets all.
-const TIMES_MAX: usize = 10_000;
-
 /// The statement of a compaction. Its query reads the chosen files, whatever table it names.
 const COMPACTION: &str = "OPTIMIZE small.files";
 
@@ -42,17 +38,6 @@ pub(super) enum Writer {
     Statement,
     Sink,
 }
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Task {
-    Compaction,
-    Vacuum,
-    LogCleanup,
-}
-
-/// When each task last ran for a table, by its id; for compaction, when it last failed.
-#[derive(Default)]
-pub(crate) struct UpkeepTimes(Mutex<HashMap<(String, Task), u64>>);
 
 /// Does what is due for the table in `name`, if there is one.
 ///
@@ -154,36 +139,5 @@ async fn clean_log(log: &DeltaLog, snapshot: &Snapshot, since_ms: u64) -> Result
         if is_done || began.elapsed() >= LOG_CLEANUP_TIME_MAX {
             return Ok(is_done);
         }
-    }
-}
-
-impl UpkeepTimes {
-    /// If a task is due, notes that it runs, and returns when it last did.
-    ///
-    /// A process may live for one statement. If it knows of no run, the first write of each period does the work.
-    fn claim(&self, table: &Snapshot, task: Task, every_ms: u64, now_ms: u64) -> Option<u64> {
-        let period_start_ms = || {
-            let committed_ms = table.timestamp_ms.unsigned_abs();
-            committed_ms - committed_ms % every_ms.max(1)
-        };
-        let mut times = self.lock();
-        let last_ms = times.entry((table.metadata.id.clone(), task)).or_insert_with(period_start_ms);
-        (now_ms.abs_diff(*last_ms) >= every_ms).then(|| std::mem::replace(last_ms, now_ms))
-    }
-
-    fn get(&self, table: &Snapshot, task: Task) -> Option<u64> {
-        self.lock().get(&(table.metadata.id.clone(), task)).copied()
-    }
-
-    fn set(&self, table: &Snapshot, task: Task, at_ms: u64) {
-        self.lock().insert((table.metadata.id.clone(), task), at_ms);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<(String, Task), u64>> {
-        let mut times = self.0.lock();
-        if times.len() > TIMES_MAX {
-            times.clear();
-        }
-        times
     }
 }

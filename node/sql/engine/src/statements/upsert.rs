@@ -12,7 +12,7 @@ use crate::catalog::CatalogTable;
 use crate::front_end::ChangeShape;
 use crate::planner::FileSelection;
 use crate::postgres::never_rounds;
-use crate::writer::computed_columns;
+use crate::session::values::stored_value::computed_columns;
 
 /// Returns the columns of each key that an `ON CONFLICT` is about. It may be none if the clause names none.
 pub(super) fn conflict_keys(

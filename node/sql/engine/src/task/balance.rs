@@ -18,10 +18,8 @@ use datafusion::common::Result as DfResult;
 use futures::future::try_join_all;
 use shoal_exec::exchange::{BUCKETS_AT_ONCE_MAX, InputPortion, ProducerSlice, TaskInputs, bucket_sizes};
 
+use crate::planner::stages::balancing::own_buckets_bytes_min;
 use crate::planner::{BalancedInput, Balancing};
-
-/// With fewer bytes for each bucket, no prefetch pays.
-const PREFETCHED_BUCKET_BYTES_MIN: u64 = 128 << 10;
 
 /// The sizes of one input.
 pub struct InputSizes {
@@ -43,11 +41,6 @@ pub(super) async fn portions(
     let slices = portions.iter().filter(|portion| portion.slice.is_some()).count();
     tracing::debug!(planned = tasks, needed = portions.len(), slices, "the tasks of a stage are balanced");
     Ok(place(portions, &sizes, tasks, balancing.task_bytes_min))
-}
-
-/// The input from which the tasks of a stage read about their own buckets. A coordinator then leaves out none.
-pub(crate) fn own_buckets_bytes_min(tasks: usize, task_bytes_min: u64) -> u64 {
-    task_bytes_min.div_ceil(3).max(PREFETCHED_BUCKET_BYTES_MIN).saturating_mul(tasks as u64)
 }
 
 /// Gives the portions of a large input to the tasks of their buckets, or to later ones. Hot ones still start first.

@@ -38,9 +38,9 @@ use shoal_exec::operators::{HashJoin, JoinTable, may_broadcast, table_bytes};
 use shoal_tables::parquet_scan::{KeyRange, has_range, narrowed};
 use shoal_types::{JobId, TaskSpec};
 
-use super::memory::SHARED_TABLE;
 use super::per_stage::PerStage;
-use crate::planner::PlanIdentity;
+use crate::memory::SHARED_TABLE;
+use crate::state::oversized_broadcasts::PlanIdentity;
 
 /// A shared hash table takes at most a task's memory divided by this.
 const SHARED_SHARE: u64 = 3;

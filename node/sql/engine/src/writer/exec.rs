@@ -24,8 +24,8 @@ use shoal_types::{Result, wire};
 
 use super::commit::{answer_schema, commit};
 use super::files::write_partition;
+use super::keep::KeepStep;
 use super::{FileLayout, RulesStep, WritePlan};
-use crate::kept_rows::KeepStep;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) enum WriteStep {

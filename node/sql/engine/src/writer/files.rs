@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Int64Array, RecordBatch, new_null_array};
+use arrow::array::{ArrayRef, AsArray, BooleanArray, Int64Array, RecordBatch};
 use arrow::compute::{cast, filter_record_batch, partition};
 use arrow::datatypes::{DataType, Int64Type, SchemaRef};
 use arrow::ipc::writer::StreamWriter;
@@ -22,19 +22,19 @@ use shoal_delta::{
 use shoal_exec::programs::ProgramRunner;
 use shoal_formats::hive::FolderEscapes;
 use shoal_sql::RowAction;
-use shoal_types::{Error, ErrorCode, Manifest, Result, is_remote_url};
+use shoal_types::{Error, Manifest, Result, is_remote_url};
 use uuid::Uuid;
 
-use super::assign::assign;
 use super::change_data::{changed_rows, with_change_type};
 use super::commit::RowCounts;
 use super::encoder::FileEncoder;
 use super::physical_names::with_physical_names;
 use super::returned_rows::ReturnedRows;
 use super::row_files::hash_rows;
-use super::text_length::pad;
 use super::text_views::{keep_views, with_views_of};
 use super::{FileLayout, FileNames, in_place};
+use crate::session::values::assign::conform;
+use crate::session::values::text_length::pad;
 
 /// A file is closed once it has this many bytes, unless its table says otherwise.
 const FILE_BYTES_TARGET: u64 = 128 << 20;
@@ -152,26 +152,6 @@ pub(super) fn actions_of(rows: &RecordBatch, action: Option<usize>) -> DfResult<
 
 pub(super) fn is_among(actions: &Int64Array, wanted: &[RowAction]) -> BooleanArray {
     BooleanArray::from_unary(actions, |code| wanted.iter().any(|action| *action as i64 == code))
-}
-
-/// Gives rows the columns and types of the table.
-pub(super) fn conform(rows: &RecordBatch, sources: &[Option<usize>], schema: &SchemaRef) -> DfResult<RecordBatch> {
-    let mut columns = Vec::with_capacity(sources.len());
-    for (field, source) in schema.fields().iter().zip(sources) {
-        let values = match source {
-            Some(at) => assign(rows.column(*at), field.data_type(), field.name()).map_err(external)?,
-            None => new_null_array(field.data_type(), rows.num_rows()),
-        };
-        if !field.is_nullable() && values.logical_null_count() > 0 {
-            let what = format!("the value NULL does not fit the column {}, which is NOT NULL", field.name());
-            return Err(external(
-                Error::invalid(what, "nothing was changed; give a value, or leave those rows out")
-                    .with_code(ErrorCode::NullViolation),
-            ));
-        }
-        columns.push(values);
-    }
-    Ok(RecordBatch::try_new(Arc::clone(schema), columns)?)
 }
 
 /// Writes rows into one file after the other. A new one begins where the partition values change.

@@ -13,7 +13,7 @@ use shoal_delta::{DeltaLog, Snapshot, TableMetadata};
 use shoal_sql::RowAction;
 use shoal_types::{Error, Result};
 
-use super::assign::assign;
+use crate::session::values::assign::assign;
 
 /// An identity column of a write.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

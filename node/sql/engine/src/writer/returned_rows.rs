@@ -13,8 +13,9 @@ use shoal_sql::{RowAction, Session};
 use shoal_types::Error;
 
 use super::FileLayout;
-use super::files::{actions_of, conform, is_among};
-use super::text_length::pad;
+use super::files::{actions_of, is_among};
+use crate::session::values::assign::conform;
+use crate::session::values::text_length::pad;
 
 /// They are one value of the answer.
 const BYTES_MAX: usize = 16 << 20;

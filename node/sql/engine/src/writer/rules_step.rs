@@ -16,9 +16,10 @@ use shoal_arrow::schema_codec::decode_schema;
 use shoal_delta::DeltaLog;
 use shoal_sql::RowAction::{self, Delete, Insert, Keep, Replaced, Update};
 
-use super::files::{actions_of, conform, is_among};
-use super::row_rules::{CompiledRules, RowRules, all_nullable};
+use super::files::{actions_of, is_among};
 use super::{FileLayout, NumberedColumn};
+use crate::session::values::assign::conform;
+use crate::session::values::row_rules::{CompiledRules, RowRules, all_nullable};
 
 /// Turns a query's rows into those of the table, each with its action behind it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

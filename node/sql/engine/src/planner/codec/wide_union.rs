@@ -20,7 +20,7 @@ use datafusion::physical_plan::union::UnionExec;
 use serde::{Deserialize, Serialize};
 use shoal_arrow::schema_codec::{decode_schema, encode_schema};
 
-use crate::planner::partition_counts::partitions;
+use crate::operators::partition_counts::partitions;
 
 const BRANCHES_MIN: usize = 8;
 

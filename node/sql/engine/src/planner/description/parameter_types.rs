@@ -17,8 +17,9 @@ use shoal_types::{ErrorClass, QuerySource, Result};
 
 use crate::catalog::{Catalog, CatalogEntry};
 use crate::front_end::QueryDerivation;
-use crate::live::columns_of;
-use crate::planner::{FileSelection, settle_types};
+use crate::planner::FileSelection;
+use crate::planner::live::columns_of;
+use crate::session::pool::settle_types;
 
 /// Returns a field for each untyped parameter whose type can be told, under its name.
 ///

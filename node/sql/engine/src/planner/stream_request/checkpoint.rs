@@ -8,7 +8,7 @@ use shoal_types::{Error, Result, shown_url};
 
 use super::STREAM_FOLDER;
 use crate::catalog::Catalog;
-use crate::statements::OutputChange;
+use crate::planner::output_guard::OutputChange;
 
 /// Spark keeps JSON in the file `metadata`. It fails on a folder of that name, and so does not read everything again.
 /// The folder's one file is hidden, since the checkpoint may lie among a query's input or output.

@@ -8,8 +8,8 @@ use shoal_types::{Error, QuerySource, Result, shown_url};
 
 use crate::catalog::{Catalog, CatalogTable};
 use crate::front_end::TableRequest;
-use crate::planner::delta_table::{FileSelection, delta_table_snapshot};
 use crate::planner::prepared_query::several_at_once;
+use crate::planner::tables::delta_table::{FileSelection, delta_table_snapshot};
 
 /// Files sort by their age, the oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

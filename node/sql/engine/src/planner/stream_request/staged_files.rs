@@ -5,7 +5,7 @@ use shoal_types::{Error, Result, shown_url};
 
 use super::STREAM_FOLDER;
 use crate::catalog::Catalog;
-use crate::statements::OutputChange;
+use crate::planner::output_guard::OutputChange;
 
 impl Catalog<'_> {
     pub(super) async fn open_sink_folder(&self, folder: &str) -> Result<()> {

@@ -7,7 +7,8 @@ use shoal_sql::{ColumnSource, DeclaredRules, RuleExpression, RuleUse, TableChang
 use shoal_types::{Error, Result};
 
 use super::fields_of;
-use crate::statements::request::{StatementRequest, find_column};
+use crate::session::values::lossless::find_column;
+use crate::statements::request::StatementRequest;
 use crate::statements::{declared_keys, rules};
 
 /// A table as the changes so far leave it.

@@ -16,8 +16,9 @@ use super::draft::TableDraft;
 use crate::catalog::CatalogTable;
 use crate::planner::{FileSelection, PreparedQuery, Sink};
 use crate::postgres::never_rounds;
+use crate::session::values::row_rules::{RowRule, RowRules};
 use crate::statements::request::{ColumnMapping, StatementRequest};
-use crate::writer::{JudgedRows, RowRule, RowRules};
+use crate::writer::JudgedRows;
 
 /// Plans the job that replaces all files and the definition in one commit. Any concurrent write conflicts with it.
 pub(super) async fn rewrite(

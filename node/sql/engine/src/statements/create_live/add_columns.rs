@@ -8,8 +8,9 @@ use super::change_column::change_column;
 use super::records::add_metadata;
 use super::source::declared_fields;
 use crate::catalog::CatalogEntry;
-use crate::live::{LiveFacts, columns_of, set_columns};
-use crate::statements::request::{StatementRequest, find_column};
+use crate::planner::live::{LiveFacts, columns_of, set_columns};
+use crate::session::values::lossless::find_column;
+use crate::statements::request::StatementRequest;
 
 pub(in crate::statements) async fn add_columns(request: &StatementRequest<'_>, alter: &AlterSource) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.live_store()?);

@@ -5,8 +5,9 @@ use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{SourceChangeKind, SourceColumnChange, TableName};
 use shoal_types::{Error, Live, LiveDefinition, LiveKind, Result};
 
-use crate::live::{LiveFacts, columns_of, set_columns};
-use crate::statements::request::{StatementRequest, find_column};
+use crate::planner::live::{LiveFacts, columns_of, set_columns};
+use crate::session::values::lossless::find_column;
+use crate::statements::request::StatementRequest;
 
 /// Returns `None` if there is nothing to change.
 pub(super) async fn change_column(

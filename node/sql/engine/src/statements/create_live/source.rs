@@ -10,7 +10,7 @@ use shoal_types::{Error, LiveDefinition, LiveKind, Result, WatermarkRule};
 
 use super::records::{add_metadata, choose, take_rules};
 use super::{Options, milliseconds, refuse_others, retention};
-use crate::live::{LiveFacts, set_columns};
+use crate::planner::live::{LiveFacts, set_columns};
 use crate::statements::request::StatementRequest;
 
 /// How long bad records stay if their source has no retention: a week.

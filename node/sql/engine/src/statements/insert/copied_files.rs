@@ -6,7 +6,8 @@ use shoal_sql::{Insert, SqlDialect};
 use shoal_types::{Error, Result};
 
 use crate::planner::PreparedQuery;
-use crate::statements::request::{ColumnMapping, StatementRequest, find_column};
+use crate::session::values::lossless::find_column;
+use crate::statements::request::{ColumnMapping, StatementRequest};
 
 /// A decimal of 38 digits has room for this many more in 256 bits.
 const SPARE_PLACES: i16 = 37;

@@ -6,7 +6,7 @@ use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, Sche
 use shoal_delta::storable_type;
 use shoal_optimizer::exact_digits;
 
-use crate::statements::request::find_column;
+use crate::session::values::lossless::find_column;
 
 /// Returns a type that holds the values of a column and the given ones. Without one, it is the column's own.
 pub(super) fn wider_type(column: &DataType, given: &DataType) -> DataType {

@@ -16,13 +16,13 @@ use super::rounds::CommitRounds;
 use super::steps::{CommitSteps, Step, StepAction, new_name_of};
 use crate::catalog::{Catalog, CatalogEntry, CatalogTable, SCHEMA_FILE, ViewDefinition};
 use crate::keys::KeyGuard;
+use crate::session::values::read_partitions::ReadPartitions;
 use crate::statements::create_view::schema_definition;
 use crate::statements::drop::{drop_table, own_retention_ms, remind_of_purge};
 use crate::statements::rename::{check_places, check_unused};
 use crate::statements::repeated::uuid_of;
 use crate::statements::request::rows_in;
 use crate::statements::upkeep::{Writer, keep_table};
-use crate::writer::ReadPartitions;
 
 /// Makes all changes of a transaction visible, or none.
 pub(super) async fn commit(

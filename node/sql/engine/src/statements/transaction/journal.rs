@@ -16,7 +16,7 @@ use super::delete_unused_scratch;
 use super::steps::CommitSteps;
 use crate::catalog::Catalog;
 use crate::catalog::scratch::is_in_scratch;
-use crate::planner::Planner;
+use crate::state::Planner;
 
 const FOLDER: &str = "_shoal-pending/commits";
 
