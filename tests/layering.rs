@@ -23,10 +23,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-actor", &["shoal-types", "shoal-stored"]),
     ("shoal-ports", &["shoal-types", "shoal-stored"]),
     ("shoal-net", &["shoal-types", "shoal-relay", "shoal-ports"]),
-    ("shoal-store", &["shoal-types", "shoal-ports"]),
+    ("shoal-store", &["shoal-types", "shoal-cache", "shoal-ports"]),
     ("shoal-arrow", &["shoal-unix-only", "shoal-types"]),
-    ("shoal-chunker", &["shoal-types", "shoal-ports"]),
-    ("shoal-formats", &["shoal-types", "shoal-chunker"]),
+    ("shoal-cache", &[]),
+    ("shoal-text", &["shoal-types"]),
+    ("shoal-chunker", &["shoal-types", "shoal-text", "shoal-ports"]),
+    ("shoal-formats", &["shoal-types", "shoal-text"]),
     ("shoal-orc", &["shoal-types"]),
     ("shoal-sql", &["shoal-types", "shoal-arrow"]),
     ("shoal-functions", &["shoal-types", "shoal-arrow"]),
@@ -92,6 +94,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-objects",
         &[
+            "shoal-cache",
             "shoal-types",
             "shoal-messages",
             "shoal-stored",
@@ -105,6 +108,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-runtime",
         &[
+            "shoal-cache",
+            "shoal-text",
             "shoal-types",
             "shoal-glob",
             "shoal-stored",
@@ -123,6 +128,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-tasks",
         &[
+            "shoal-text",
             "shoal-types",
             "shoal-messages",
             "shoal-actor",
@@ -263,6 +269,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal",
         &[
+            "shoal-text",
             "shoal-mesh",
             "shoal-types",
             "shoal-ports",
@@ -449,7 +456,15 @@ const MODULES: [(&str, &[&str]); 22] = [
 ];
 
 /// The parts of the module `jobs`. Each imports only from those before it.
-const JOB_PARTS: [&str; 7] = ["answer", "tables", "record", "exchange", "worker", "coordinator", "submission"];
+const JOB_PARTS: &str = "answer tables record exchange worker coordinator submission retention";
+
+/// The modules of the engine. Each imports only from those before it.
+const ENGINE_MODULES: &str = "config tpch postgres memory operators session python_calls relations front_end state \
+                              catalog keys writer planner task views statements script engine internals";
+
+/// The folders of crates, in layers. A crate depends only on its own layer and on earlier ones.
+const LAYERS: [&str; 7] =
+    ["protocol", "base", "peer sql adapters", "sdk", "servers spark host", "simulations commands", "shoal"];
 
 fn dependencies() -> BTreeMap<String, BTreeSet<String>> {
     let name = |value: &Value| value["name"].as_str().unwrap().to_owned();
@@ -542,17 +557,50 @@ fn every_module_of_a_peer_uses_only_those_that_it_may() {
     assert!(wrong.is_empty(), "a module uses one that it may not:\n{}", wrong.join("\n"));
 }
 
+/// Checks that the modules in a folder, whose path in its crate is `prefix`, import in one direction.
+fn check_order(folder: &str, prefix: &str, modules: &str) {
+    let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/..")).join(folder);
+    let level_of = |module: &str| modules.split(' ').position(|known| known == module);
+    for file in sources(&root).into_iter().filter(|file| !file.ends_with("lib.rs")) {
+        let path = file.strip_prefix(&root).unwrap().to_string_lossy().into_owned();
+        let level = level_of(path.split(['/', '.']).next().unwrap());
+        assert!(level.is_some(), "{folder}/{path} is in no listed module");
+        for used in used_in(&fs::read_to_string(&file).unwrap().replace(prefix, "crate::")) {
+            assert!(level_of(&used) <= level, "{folder}/{path} may not use '{used}'");
+        }
+    }
+}
+
 #[test]
 fn the_parts_of_jobs_import_in_one_direction() {
-    let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../peer/runtime/src/jobs"));
-    let level_of = |part: &str| JOB_PARTS.iter().position(|known| *known == part);
-    for file in sources(root) {
-        let path = file.strip_prefix(root).unwrap().to_string_lossy().into_owned();
-        let level = level_of(path.split(['/', '.']).next().unwrap());
-        assert!(level.is_some(), "{path} is in no part of jobs");
-        let source = fs::read_to_string(&file).unwrap().replace("crate::jobs::", "crate::");
-        for used in used_in(&source) {
-            assert!(level_of(&used) <= level, "{path} may not use '{used}'");
+    check_order("peer/runtime/src/jobs", "crate::jobs::", JOB_PARTS);
+}
+
+#[test]
+fn the_modules_of_the_engine_import_in_one_direction() {
+    check_order("sql/engine/src", "crate::", ENGINE_MODULES);
+}
+
+#[test]
+fn each_crate_has_a_folder_of_its_name_in_its_layer() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap();
+    let mut levels = BTreeMap::new();
+    for package in packages() {
+        let name = package["name"].as_str().unwrap();
+        let folder = Path::new(package["manifest_path"].as_str().unwrap()).parent().unwrap();
+        let parts: Vec<&str> = folder.strip_prefix(root).unwrap().iter().filter_map(|it| it.to_str()).collect();
+        let layer = match parts[..] {
+            ["examples" | "fuzz", ..] => continue,
+            ["node", layer @ "shoal"] | [layer @ "simulations"] => layer,
+            ["node", layer, own] | [layer @ "protocol", own] if name == format!("shoal-{own}") => layer,
+            _ => panic!("{name} must be in node/LAYER/{}", name.trim_start_matches("shoal-")),
+        };
+        let level = LAYERS.iter().position(|layers| layers.split(' ').any(|known| known == layer));
+        levels.insert(name.to_owned(), level.unwrap_or_else(|| panic!("{layer} is no layer")));
+    }
+    for (name, dependencies) in dependencies() {
+        for dependency in dependencies.iter().filter(|_| levels.contains_key(&name)) {
+            assert!(levels.get(dependency) <= levels.get(&name), "{name} is in a lower layer than {dependency}");
         }
     }
 }

@@ -5,24 +5,30 @@
 //! ```text
 //! answer        what a client receives
 //! tables        finds the files that a job reads, and publishes those that it writes
-//! record        what is stored of a job, and when that expires
+//! record        what is stored of a job
 //! exchange      moves plans and outputs between peers
 //! worker        runs tasks in this peer's slots
 //! coordinator   runs one job, or takes it over
 //! submission    starts, finds and follows jobs for clients
+//! retention     removes the records, packages and tables that have expired
 //! ```
+//!
+//! [`JobFiles`], [`Records`], [`Exchange`] and [`TaskRunner`] own the state of their parts, and know nothing of
+//! coordinators. [`Jobs`] holds them, and owns the table of the jobs that are coordinated here.
 
 pub(crate) mod answer;
 pub(crate) mod coordinator;
 pub(crate) mod exchange;
 pub(crate) mod record;
+pub(crate) mod retention;
 pub(crate) mod submission;
 pub(crate) mod tables;
 pub(crate) mod worker;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Deref;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -30,8 +36,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use ractor::{ActorCell, ActorId, ActorRef, ActorRuntime, call};
 use shoal_budget::{Account, Charge, Purpose};
-use shoal_cluster::common::actor_handle::ActorHandle;
-use shoal_cluster::common::gauge::{Gauge, Level};
+use shoal_cluster::common::gauge::Gauge;
 use shoal_cluster::common::node::Node;
 use shoal_cluster::common::subscriber::Subscriber;
 use shoal_job::Relay;
@@ -53,16 +58,13 @@ use crate::jobs::coordinator::queue::{JobQueue, QUEUED_JOBS_MAX};
 use crate::jobs::coordinator::scan_homes::RecentScans;
 use crate::jobs::coordinator::standby::Standbys;
 use crate::jobs::coordinator::{Coordinator, CoordinatorArgs, CoordinatorMsg};
-use crate::jobs::exchange::plan_cache::PlanCache;
-use crate::jobs::exchange::prefetch::Prefetched;
-use crate::jobs::record::{JobEnding, JobRecord, is_expired};
+use crate::jobs::exchange::Exchange;
+use crate::jobs::record::{JobEnding, JobRecord, Records, is_expired};
 use crate::jobs::submission::shipping::OwnShipment;
 use crate::jobs::submission::steps::LiveStores;
-use crate::jobs::tables::output::StoredOutputs;
-use crate::jobs::worker::WorkerMsg;
-use crate::jobs::worker::shipments::HostedShipments;
+use crate::jobs::tables::output::{JobFiles, StoredOutputs};
 use crate::jobs::worker::slots::express_slots;
-use crate::jobs::worker::waiters::Waiters;
+use crate::jobs::worker::{TaskRunner, WorkerMsg};
 use crate::keys::Keys;
 use crate::remote::RemoteBlocks;
 use crate::result_cache::answers::{Claim, KeptAnswers};
@@ -126,8 +128,7 @@ fn without_events(job: &JobSummary) -> JobSummary {
     }
 }
 
-/// Coordinates the jobs of this peer's clients and those that it has taken over, and runs
-/// tasks for all coordinators.
+/// Coordinates the jobs of this peer's clients, and those that it has taken over.
 pub(crate) struct Jobs {
     pub(crate) node: Arc<Node>,
     metadata: Arc<Metadata>,
@@ -139,29 +140,21 @@ pub(crate) struct Jobs {
     pub(crate) remote_blocks: Arc<RemoteBlocks>,
     kept_answers: Arc<KeptAnswers>,
     kept_results: Arc<KeptResults>,
-    pub(crate) actor: ActorHandle<WorkerMsg>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) files: Arc<JobFiles>,
+    pub(crate) exchange: Arc<Exchange>,
+    pub(crate) runner: Arc<TaskRunner>,
     /// Supervises the coordinators.
     supervisor: OnceLock<ActorCell>,
     live_stores: OnceLock<LiveStores>,
     inner: Mutex<JobTable>,
     standbys: Standbys,
     own_shipment: OnceLock<OwnShipment>,
-    hosted_shipments: HostedShipments,
     recent_scans: RecentScans,
     assigned_tasks: AssignedTasks,
-    /// The tasks that run or wait here for the coordinators of other peers.
-    foreign_tasks: AtomicU32,
-    fetched_fragments: PlanCache,
-    prefetched: Prefetched,
     read_ahead_answers: Arc<Semaphore>,
     is_stopping: AtomicBool,
     numbers: AtomicU64,
-    running_tasks: Level,
-    waiting_tasks: Level,
-    /// What tasks here have stored for the output of their jobs.
-    stored: StoredOutputs,
-    waiters: Waiters,
-    tasks_awaiting_reads: AtomicUsize,
     /// Hears of each job that has ended here.
     pub(crate) ended: Subscriber<JobId>,
 }
@@ -190,8 +183,25 @@ impl Drop for JobStartGuard<'_> {
 
 impl Jobs {
     pub(crate) fn new(services: &JobServices<'_>) -> Self {
+        let JobServices { metadata, objects, .. } = *services;
+        let node = &metadata.node;
+        let records = Records { node: node.clone(), metadata: metadata.clone(), objects: objects.clone() };
+        let files = Arc::new(JobFiles {
+            node: node.clone(),
+            metadata: metadata.clone(),
+            objects: objects.clone(),
+            remote_blocks: services.remote_blocks.clone(),
+            kept_results: services.kept_results.clone(),
+            stored: StoredOutputs::default(),
+        });
+        let (fetched_fragments, prefetched) = Default::default();
+        let exchange = Arc::new(Exchange { node: node.clone(), fetched_fragments, prefetched });
         Self {
-            node: services.metadata.node.clone(),
+            records: Arc::new(records),
+            runner: Arc::new(TaskRunner::new(services, &files, &exchange)),
+            files,
+            exchange,
+            node: node.clone(),
             metadata: services.metadata.clone(),
             chunks: services.chunks.clone(),
             gc: services.gc.clone(),
@@ -201,26 +211,16 @@ impl Jobs {
             remote_blocks: services.remote_blocks.clone(),
             kept_answers: services.kept_answers.clone(),
             kept_results: services.kept_results.clone(),
-            actor: ActorHandle::default(),
             supervisor: OnceLock::new(),
             live_stores: OnceLock::new(),
             inner: Mutex::default(),
-            fetched_fragments: PlanCache::default(),
-            prefetched: Default::default(),
             read_ahead_answers: Arc::new(Semaphore::new(READ_AHEAD_ANSWERS_MAX)),
             standbys: Standbys::default(),
             own_shipment: OnceLock::new(),
-            hosted_shipments: HostedShipments::default(),
             assigned_tasks: AssignedTasks::default(),
-            foreign_tasks: AtomicU32::new(0),
             recent_scans: Default::default(),
             is_stopping: AtomicBool::new(false),
             numbers: AtomicU64::new(0),
-            running_tasks: Level::default(),
-            waiting_tasks: Level::default(),
-            stored: StoredOutputs::default(),
-            waiters: Default::default(),
-            tasks_awaiting_reads: AtomicUsize::new(0),
             ended: Subscriber::default(),
         }
     }
@@ -236,8 +236,12 @@ impl Jobs {
             Gauge::new("running jobs", inner.queue.admitted(), bounds.running_jobs.max(inner.queue.highest_limit())),
             Gauge::new("queued jobs", inner.queue.waiting(), QUEUED_JOBS_MAX),
             Gauge::new("finished jobs", inner.finished.len(), bounds.finished_jobs),
-            Gauge::new("waiting tasks", self.waiting_tasks.get(), bounds.waiting_tasks),
-            Gauge::new("running tasks", self.running_tasks.get(), self.slots() + express_slots(self.slots())),
+            Gauge::new("waiting tasks", self.runner.waiting_tasks.get(), bounds.waiting_tasks),
+            Gauge::new(
+                "running tasks",
+                self.runner.running_tasks.get(),
+                self.runner.slots() + express_slots(self.runner.slots()),
+            ),
         ]
     }
 
@@ -289,7 +293,7 @@ impl Jobs {
 
     /// The tasks of a job that wait for a slot here.
     pub(crate) async fn tasks_waiting(&self, job: JobId) -> Result<Vec<OutputId>> {
-        let worker = self.actor.require(self)?;
+        let worker = self.runner.actor.require(self)?;
         call!(worker, WorkerMsg::Waiting, job).map_err(|_| self.not_ready("its worker has stopped"))
     }
 
@@ -362,10 +366,6 @@ impl Jobs {
 
     pub(crate) fn is_stopping(&self) -> bool {
         self.is_stopping.load(Relaxed)
-    }
-
-    fn slots(&self) -> usize {
-        self.config.info.slots.max(1) as usize
     }
 
     /// A number that this peer has not given before.

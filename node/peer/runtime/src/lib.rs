@@ -46,6 +46,7 @@ mod transfers;
 #[cfg(test)]
 mod tests;
 
+pub use crate::jobs::retention::history_removal::RemovedJobs;
 pub use actors::error_kind::error_kind;
 pub use actors::named::{
     ActorAnswer, ActorRequest, ActorRunner, ActorWork, HoldReport, ShippedActorRunner, TurnInput, TurnOutput,
@@ -56,7 +57,6 @@ pub use admin::disaster::{RecoveryCommand, RecoveryReport, RecoveryUpdate};
 pub use admin::doctor::Examination;
 pub use admin::health::{Checkup, CheckupUpdate, MemberCheck};
 pub use jobs::answer::{Answer, Update};
-pub use jobs::record::history_removal::RemovedJobs;
 pub use jobs::record::session_record::SessionRecord;
 pub use jobs::submission::query_source::query_rows_folder;
 pub use jobs::submission::shipping::PackedShipment;

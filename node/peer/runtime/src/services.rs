@@ -133,7 +133,7 @@ impl Services {
     pub(crate) fn actors(&self) -> Vec<ActorCell> {
         let layouts = self.layouts.actor.get().map(|actor| actor.get_cell());
         let members = self.membership.actor.get().map(|actor| actor.get_cell());
-        let worker = self.jobs.actor.get().map(|actor| actor.get_cell());
+        let worker = self.jobs.runner.actor.get().map(|actor| actor.get_cell());
         let registers = self.consensus.actor.get().map(|actor| actor.get_cell());
         [layouts, members, worker, registers].into_iter().flatten().collect()
     }

@@ -28,6 +28,7 @@ mod release;
 mod run;
 mod runners;
 pub(crate) mod scan_homes;
+mod serve_plan;
 mod settlement;
 mod stage_log;
 pub(crate) mod standby;
@@ -298,7 +299,7 @@ impl Actor for Coordinator {
             involved: BTreeSet::new(),
             holds: Vec::new(),
             _files: files,
-            _loan: record.terms.waiter.map(|waiter| jobs.lend_slot(waiter, record.options.priority)),
+            _loan: record.terms.waiter.map(|waiter| jobs.runner.lend_slot(waiter, record.options.priority)),
             watch: jobs.watch_members(&myself),
             key_watch: jobs.watch_key(&record.caller, &origin, &myself),
             stop_waiters: Vec::new(),
@@ -410,7 +411,7 @@ impl CoordinatorState {
             }
         }
         for order in self.job.iter_mut().flat_map(Job::take_prefetch_orders) {
-            self.jobs.order_prefetch(order);
+            self.jobs.runner.order_prefetch(order);
         }
     }
 

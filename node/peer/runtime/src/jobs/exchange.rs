@@ -11,21 +11,31 @@ mod serve;
 pub(crate) mod shared_pins;
 mod values;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
+use shoal_cluster::common::node::Node;
 use shoal_cluster::common::rpc::{first_frame, send_error};
 use shoal_messages::FlowHeader;
 use shoal_ports::{Flow, FlowReader, FlowWriter, FrameStream};
 use shoal_types::{Error, InputPin, OutputId, PeerId, Result, wire};
 
-use crate::jobs::Jobs;
+use self::plan_cache::PlanCache;
+use self::prefetch::Prefetched;
 
-impl Jobs {
+/// Fetches plans and outputs from other peers, and serves the outputs that are kept here.
+pub(crate) struct Exchange {
+    pub(super) node: Arc<Node>,
+    pub(super) fetched_fragments: PlanCache,
+    pub(super) prefetched: Prefetched,
+}
+
+impl Exchange {
     /// One bucket of an output, from its holder.
     pub(crate) async fn fetch_output(&self, pin: InputPin, bucket: u32) -> Result<FrameStream> {
-        if pin.holder == self.me {
+        if pin.holder == self.node.me {
             return self.output_frames(pin.output, bucket, false);
         }
         self.fetch_outputs(pin.holder, vec![pin.output], bucket).await
@@ -55,19 +65,19 @@ impl Jobs {
             loop {
                 match self.open_outputs(holder, header.clone()).await {
                     Err(Error::Busy { retry_after_ms, .. }) => {
-                        self.ports.clock.sleep(Duration::from_millis(retry_after_ms.clamp(10, 2_000))).await;
+                        self.node.ports.clock.sleep(Duration::from_millis(retry_after_ms.clamp(10, 2_000))).await;
                     }
                     result => return result,
                 }
             }
         };
-        let reader = self.timeout("fetching an output", self.config.timing.chunk, opened).await;
+        let reader = self.node.timeout("fetching an output", self.node.config.timing.chunk, opened).await;
         let reader = reader.map_err(|error| lost(first, holder, &error))?;
         Ok(receive(reader, holder, first, outputs.into_iter().skip(1)))
     }
 
     pub(super) async fn open_outputs(&self, holder: PeerId, header: Bytes) -> Result<Box<dyn FlowReader>> {
-        let Flow { writer, mut reader } = self.ports.transport.open(holder, header).await?;
+        let Flow { writer, mut reader } = self.node.ports.transport.open(holder, header).await?;
         writer.finish().await?;
         first_frame::<()>(&mut reader, holder).await?;
         Ok(reader)

@@ -4,14 +4,10 @@
 //! one coordinator, and each job one end. See `docs/design/takeover.md`.
 
 pub(crate) mod epoch;
-pub(crate) mod history_removal;
 pub(crate) mod outcome;
-mod pinned_inputs;
-mod removal;
+pub(crate) mod pinned_inputs;
 pub(crate) mod session_record;
 pub(crate) mod stored_answer;
-mod stored_packages;
-mod sweep;
 pub(crate) mod title;
 pub(crate) mod tombstone;
 mod writer;
@@ -21,21 +17,24 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use futures::TryStreamExt;
 use serde::{Deserialize, Serialize};
+use shoal_cluster::common::node::Node;
+use shoal_objects::metadata::Metadata;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
+use shoal_objects::objects::Objects;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_stored::{Kind, Stored};
 use shoal_types::{
     Caller, Error, Etag, JobDetails, JobGraph, JobId, JobOptions, JobPlan, JobState, JobSummary, JobTerms, JobWait,
-    JobWork, Key, KeyLabel, Manifest, ObjectName, PeerId, ProgramReport, Result,
+    JobWork, Key, KeyLabel, Manifest, ObjectEntry, ObjectName, PeerId, ProgramReport, Result,
 };
 
-pub(crate) use self::writer::{RecordWriteOutcome, RecordWriter};
-use crate::jobs::Jobs;
 use crate::jobs::answer::AnswerEncoding;
 use crate::jobs::record::outcome::{DOUBTED_KEEP_MS, needs_receipt};
 use crate::jobs::record::stored_answer::StoredAnswer;
 use crate::jobs::record::title::without_url_secrets;
+
+pub(crate) use self::writer::{RecordWriteOutcome, RecordWriter};
 
 /// The folder of the records.
 pub(super) const RECORDS: &str = SystemRecord::Job.prefix();
@@ -227,10 +226,32 @@ pub(super) fn is_listed_as_remembered(manifest: &Manifest) -> bool {
     manifest.etag.0.contains(REMEMBERED)
 }
 
-impl Jobs {
+/// The names in one page of a listing.
+const LISTED_AT_ONCE: u32 = 200;
+
+/// Reads and writes what the mesh stores of jobs: their records, answers and tombstones.
+pub(crate) struct Records {
+    pub(super) node: Arc<Node>,
+    pub(super) metadata: Arc<Metadata>,
+    pub(super) objects: Arc<Objects>,
+}
+
+impl Records {
+    /// All objects in a folder of the mesh's own bucket.
+    pub(crate) async fn list_system(&self, folder: &str) -> Result<Vec<ObjectEntry>> {
+        let (mut all, mut more) = (Vec::<ObjectEntry>::new(), self.keeps_records());
+        while more {
+            let after = all.last().map(|entry| entry.name.to_string());
+            let (page, has_more) = self.metadata.list_system(folder, after.as_deref(), LISTED_AT_ONCE).await?;
+            more = has_more && !page.is_empty();
+            all.extend(page);
+        }
+        Ok(all)
+    }
+
     /// Whether jobs have records here: not where one process is all there is.
     pub(crate) fn keeps_records(&self) -> bool {
-        self.ports.files.is_none()
+        self.node.ports.files.is_none()
     }
 
     /// The record of a job's request, and its version. It may be that of another run of the same request.

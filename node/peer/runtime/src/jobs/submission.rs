@@ -65,7 +65,7 @@ impl Jobs {
         files: Vec<UnpublishedObject>,
     ) -> ServiceFuture<'_, Result<Answer>> {
         Box::pin(async move {
-            if options.is_detached && !self.keeps_records() {
+            if options.is_detached && !self.records.keeps_records() {
                 let what = "a detached job needs a mesh: here the job would end with this process";
                 return Err(Error::invalid(what, "start a peer with: shoal up"));
             }
@@ -81,7 +81,7 @@ impl Jobs {
             audit::job(&record.caller, "submit a job", record.job);
             if !record.is_durable
                 && options.is_resent
-                && let Ok(Some((earlier, _))) = self.read_record(record.job).await
+                && let Ok(Some((earlier, _))) = self.records.read_record(record.job).await
                 && earlier.digest == record.digest
                 && self.can_answer(&earlier)
                 && check_verified(&earlier, &record).is_ok()
@@ -91,12 +91,12 @@ impl Jobs {
             if admission != Admission::Always {
                 self.check_room(&record)?;
             }
-            let mut writer = self.keeps_records().then(Arc::<RecordWriter>::default);
+            let mut writer = self.records.keeps_records().then(Arc::<RecordWriter>::default);
             let _starting = self.mark_starting(record.job);
             if let Some(writer) = writer.as_mut().filter(|_| record.is_durable) {
-                self.restore_record(&record).await?;
+                self.records.restore_record(&record).await?;
                 // A round is repeated only if another submission of the request has replaced the record.
-                while writer.write(self, &record).await? != RecordWriteOutcome::Stored {
+                while writer.write(&self.records, &record).await? != RecordWriteOutcome::Stored {
                     let (earlier, etag) = self.earlier_run(&record).await?;
                     check_answer(&earlier, &record)?;
                     check_verified(&earlier, &record)?;
@@ -124,7 +124,7 @@ impl Jobs {
 
     /// Follows the job that a request of this caller has started, whatever its work was.
     pub(crate) async fn rejoin(self: &Arc<Self>, caller: &Caller, request: RequestId) -> Result<Option<Answer>> {
-        let found = self.read_record(self.new_job_id(Some(caller.scoped(request)))).await?;
+        let found = self.records.read_record(self.new_job_id(Some(caller.scoped(request)))).await?;
         let key_of = |caller: &Caller| caller.key().map(|key| key.id);
         let own = found.filter(|(earlier, _)| key_of(&earlier.caller) == key_of(caller));
         Ok(own.map(|(earlier, _)| self.join(earlier.job, &earlier)))
@@ -225,6 +225,7 @@ impl Jobs {
         let has_ended = async {
             self.start_attached(start)?.updates.count().await;
             Ok(self
+                .records
                 .read_record(job)
                 .await?
                 .is_some_and(|(stored, _)| stored.epoch == epoch && stored.ending().is_some()))
@@ -278,7 +279,7 @@ impl Jobs {
         terms: Arc<JobTerms>,
     ) -> Result<JobRecord> {
         let submitted_ms = self.ports.clock.wall_ms();
-        let is_durable = self.keeps_records() && (options.is_detached || self.is_write(&work));
+        let is_durable = self.records.keeps_records() && (options.is_detached || self.is_write(&work));
         let scope = if admission == Admission::ForActor { &Caller::Owner } else { &caller };
         Ok(JobRecord {
             job: self.new_job_id(options.request_id.map(|request| scope.scoped(request))),
@@ -320,7 +321,7 @@ impl Jobs {
 
     /// Reads the record which this request wanted, and which an earlier run of it has.
     async fn earlier_run(&self, record: &JobRecord) -> Result<(JobRecord, Etag)> {
-        let found = self.read_record(record.job).await?;
+        let found = self.records.read_record(record.job).await?;
         let (earlier, etag) = found.ok_or_else(|| self.not_ready("the record of the request has just expired"))?;
         if earlier.digest != record.digest {
             return Err(used_for_other_work(&earlier));

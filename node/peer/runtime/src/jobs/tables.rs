@@ -5,7 +5,6 @@ mod publication;
 pub(crate) mod remote;
 mod rights;
 mod table_store;
-mod table_trash;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -87,7 +86,7 @@ impl Tables {
     pub(crate) fn of(jobs: &Arc<Jobs>, query: Query, planned: PlannedJob) -> Self {
         let live = jobs.live_stores.get().filter(|_| jobs.ports.files.is_none()).and_then(|stores| stores(&planned));
         let (known, has_written) = Default::default();
-        Self { jobs: jobs.clone(), query, planned, live, known, remote: RemoteFiles::new(jobs), has_written }
+        Self { jobs: jobs.clone(), query, planned, live, known, remote: RemoteFiles::new(&jobs.files), has_written }
     }
 
     /// Sets a flag before the planner changes anything in the store of tables.
@@ -369,7 +368,8 @@ impl Jobs {
         let mut files = Vec::new();
         let mut after: Option<String> = None;
         loop {
-            let (entries, more) = self.list_for(caller, ScanDetail::Whole, prefix, after.as_deref(), PAGE).await?;
+            let (entries, more) =
+                self.files.list_for(caller, ScanDetail::Whole, prefix, after.as_deref(), PAGE).await?;
             after = entries.last().map(|entry| entry.name.to_string());
             for entry in
                 entries.into_iter().filter(|entry| entry.manifest.live_kind().is_none() && wanted(entry.name.as_str()))

@@ -12,6 +12,7 @@ mod waiting_reads;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, AtomicUsize};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,21 +20,30 @@ use futures::channel::oneshot;
 use futures::future::{Either, select};
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use serde::{Deserialize, Serialize};
+use shoal_cluster::common::actor_handle::ActorHandle;
 use shoal_cluster::common::background;
 use shoal_cluster::common::fault_injection::InjectedBug;
+use shoal_cluster::common::gauge::Level;
+use shoal_cluster::common::node::Node;
 use shoal_job::PrefetchOrder;
 use shoal_messages::{Request, Response};
+use shoal_objects::chunks::Chunks;
+use shoal_objects::gc::Gc;
 use shoal_types::{
     Error, JobId, JobStanding, JobTerms, OutputId, PeerId, ProgramReport, Result, Salvage, TaskReport, TaskSpec,
     TaskTerms,
 };
 
-use crate::jobs::Jobs;
-use crate::jobs::exchange::shared_pins;
+use crate::jobs::exchange::{Exchange, shared_pins};
+use crate::jobs::tables::output::JobFiles;
 use crate::jobs::worker::adoption::JobHistory;
 use crate::jobs::worker::io::WorkerIo;
 use crate::jobs::worker::output_retention::{CoordinatorReply, RetainedOutputs, RetentionDecision};
+use crate::jobs::worker::shipments::HostedShipments;
 use crate::jobs::worker::slots::Slots;
+use crate::jobs::worker::waiters::Waiters;
+use crate::jobs::{JobServices, Jobs};
+use crate::result_cache::results::KeptResults;
 
 /// Released jobs that are remembered, so that their late tasks are refused.
 const RELEASED_MAX: usize = 1_024;
@@ -159,7 +169,7 @@ impl Actor for Worker {
             WorkerMsg::Waiting(job, reply) => {
                 let _ = reply.send(state.slots.waiting_of(job).map(|task| task.spec.output).collect());
             }
-            WorkerMsg::LoansChanged => state.slots.set_lent(state.jobs.lent_slots()),
+            WorkerMsg::LoansChanged => state.slots.set_lent(state.jobs.runner.lent_slots()),
             WorkerMsg::Look => {
                 state.looks = false;
                 state.ask_after(&myself);
@@ -173,8 +183,8 @@ impl Actor for Worker {
         while let Some(next) = state.slots.next() {
             state.start(&myself, next);
         }
-        state.jobs.running_tasks.set(state.slots.taken());
-        state.jobs.waiting_tasks.set(state.slots.waiting());
+        state.jobs.runner.running_tasks.set(state.slots.taken());
+        state.jobs.runner.waiting_tasks.set(state.slots.waiting());
         Ok(())
     }
 }
@@ -183,7 +193,7 @@ impl WorkerState {
     pub(crate) fn new(jobs: &Arc<Jobs>) -> Self {
         Self {
             jobs: jobs.clone(),
-            slots: Slots::new(jobs.slots()),
+            slots: Slots::new(jobs.runner.slots()),
             running: BTreeMap::new(),
             histories: BTreeMap::new(),
             released: VecDeque::new(),
@@ -226,10 +236,10 @@ impl WorkerState {
         let since = jobs.ports.clock.now();
         self.running.insert(output, RunningTask { terms, since, cancel: Some(cancel), report: Some(report) });
         self.jobs.spawn("task", async move {
-            let io = WorkerIo::new(jobs.clone()).with_terms(job_terms);
+            let io = WorkerIo::new(jobs.runner.clone()).with_terms(job_terms);
             // Processes never get more than the peer's slots.
             let io = if terms.runs_programs { io } else { io.lending_its_slot() };
-            let run = std::pin::pin!(jobs.run_task(spec, Arc::new(io), fragment, terms.is_rust));
+            let run = std::pin::pin!(jobs.runner.run_task(spec, Arc::new(io), fragment, terms.is_rust));
             let result = match select(background::catch_panic(run), cancelled).await {
                 Either::Left((result, _)) => Some(result.flatten()),
                 Either::Right(_) => None,
@@ -279,7 +289,7 @@ impl WorkerState {
                 tracing::info!(%job, "dropped the outputs of a job whose coordinator is gone");
                 self.drop_tasks(job);
                 self.jobs.ports.forget_outputs(job);
-                self.jobs.stored.forget(job);
+                self.jobs.files.stored.forget(job);
             }
         }
     }
@@ -287,7 +297,7 @@ impl WorkerState {
     /// Nobody would drop the bytes of a job that this worker does not know.
     fn prefetch(&self, order: &PrefetchOrder) {
         if let Some(job) = order.outputs.first().map(|pin| pin.output.task.job).filter(|job| self.kept.has(*job)) {
-            self.jobs.prefetch(job, order);
+            self.jobs.exchange.prefetch(job, order);
         }
     }
 
@@ -296,7 +306,7 @@ impl WorkerState {
         // are on their way here.
         self.drop_tasks(job);
         self.jobs.ports.release_outputs(job);
-        self.jobs.stored.release(job);
+        self.jobs.files.stored.release(job);
         self.jobs.standbys.dismiss(job);
         if self.released.contains(&job) {
             return;
@@ -313,7 +323,7 @@ impl WorkerState {
             (task.cancel, task.report) = (None, None);
         }
         self.histories.remove(&job);
-        self.jobs.prefetched.forget(job);
+        self.jobs.exchange.prefetched.forget(job);
         self.kept.released(job);
     }
 
@@ -347,7 +357,61 @@ impl WorkerState {
     }
 }
 
-impl Jobs {
+/// What the worker's actor shares with its tasks, and with the flows that bring them.
+pub(crate) struct TaskRunner {
+    node: Arc<Node>,
+    chunks: Arc<Chunks>,
+    gc: Arc<Gc>,
+    kept_results: Arc<KeptResults>,
+    files: Arc<JobFiles>,
+    exchange: Arc<Exchange>,
+    pub(crate) actor: ActorHandle<WorkerMsg>,
+    hosted_shipments: HostedShipments,
+    /// The tasks that run or wait here for the coordinators of other peers.
+    pub(super) foreign_tasks: AtomicU32,
+    pub(super) running_tasks: Level,
+    pub(super) waiting_tasks: Level,
+    pub(super) waiters: Waiters,
+    tasks_awaiting_reads: AtomicUsize,
+}
+
+impl TaskRunner {
+    pub(super) fn new(services: &JobServices<'_>, files: &Arc<JobFiles>, exchange: &Arc<Exchange>) -> Self {
+        Self {
+            node: services.metadata.node.clone(),
+            chunks: services.chunks.clone(),
+            gc: services.gc.clone(),
+            kept_results: services.kept_results.clone(),
+            files: files.clone(),
+            exchange: exchange.clone(),
+            actor: ActorHandle::default(),
+            hosted_shipments: HostedShipments::default(),
+            foreign_tasks: AtomicU32::new(0),
+            running_tasks: Level::default(),
+            waiting_tasks: Level::default(),
+            waiters: Waiters::default(),
+            tasks_awaiting_reads: AtomicUsize::new(0),
+        }
+    }
+
+    pub(super) fn slots(&self) -> usize {
+        self.node.config.info.slots.max(1) as usize
+    }
+
+    /// Passes an order of the scheduler on to its peer.
+    pub(crate) fn order_prefetch(self: &Arc<Self>, order: PrefetchOrder) {
+        if order.peer == self.node.me {
+            return self.prefetch_here(order);
+        }
+        let PrefetchOrder { peer, outputs, buckets, bucket_bytes } = order;
+        let runner = self.clone();
+        self.node.spawn("order prefetch", async move {
+            if let Err(error) = runner.node.call(peer, Request::Prefetch { outputs, buckets, bucket_bytes }).await {
+                tracing::debug!(%error, peer = %peer.short(), "a peer does not prefetch");
+            }
+        });
+    }
+
     pub(crate) fn drop_outputs_here(&self, outputs: Vec<OutputId>) {
         self.actor.cast(WorkerMsg::DropOutputs(outputs));
     }
@@ -364,18 +428,18 @@ impl Jobs {
         is_rust: bool,
     ) -> Result<TaskResult> {
         if shared_pins::is_referring(&spec) {
-            let shared = self.fetched_fragments.get(self, &spec).await?;
+            let shared = self.exchange.fetched_fragments.get(&self.exchange, &spec).await?;
             spec = shared_pins::complete(spec, &shared)?;
         }
         let fragment = match fragment {
             Some(fragment) => fragment,
-            None => self.fetched_fragments.get(self, &spec).await?,
+            None => self.exchange.fetched_fragments.get(&self.exchange, &spec).await?,
         };
         let output = spec.output;
         tracing::debug!(%output, job = %output.task.job, "runs a task");
         let result = match is_rust {
-            true => self.ports.require_rust()?.run(spec, fragment, io.clone()).await,
-            false => self.ports.compute.run(spec, fragment, io.clone()).await,
+            true => self.node.ports.require_rust()?.run(spec, fragment, io.clone()).await,
+            false => self.node.ports.compute.run(spec, fragment, io.clone()).await,
         };
         // A user's error may quote rows. It goes to the job, which can be removed, and not to the log.
         if let Err(error) = &result

@@ -83,7 +83,7 @@ impl Services {
                 Ok(Response::Done)
             }
             Request::JobRelease { job } => {
-                let _ = self.jobs.actor.require(self)?.cast(WorkerMsg::Release(job));
+                let _ = self.jobs.runner.actor.require(self)?.cast(WorkerMsg::Release(job));
                 Ok(Response::Done)
             }
             Request::ListReferencedChunks { layout, beside, from: begin } => {
@@ -114,7 +114,7 @@ impl Services {
             // Boxed, since it calls other peers and would enlarge every answer's future.
             Request::Links => Ok(Response::Links(self.measure_links().boxed().await)),
             Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
-            Request::Fitness(needs) => Ok(Response::Fitness(self.jobs.fitness_here(*needs).await)),
+            Request::Fitness(needs) => Ok(Response::Fitness(self.jobs.runner.fitness_here(*needs).await)),
             Request::AnswersForget => {
                 self.kept_answers.forget();
                 Ok(Response::Done)
@@ -156,11 +156,11 @@ impl Services {
             }
             Request::History => Ok(self.consensus.tell_history()),
             Request::DropOutputs { outputs } => {
-                self.jobs.drop_outputs_here(outputs);
+                self.jobs.runner.drop_outputs_here(outputs);
                 Ok(Response::Done)
             }
             Request::Prefetch { outputs, buckets, bucket_bytes } => {
-                self.jobs.prefetch_here(PrefetchOrder { peer: self.me, outputs, buckets, bucket_bytes });
+                self.jobs.runner.prefetch_here(PrefetchOrder { peer: self.me, outputs, buckets, bucket_bytes });
                 Ok(Response::Done)
             }
             Request::Time => {
@@ -178,7 +178,7 @@ impl Services {
                 self.jobs.clone().serve_actor_job(caller, source, title, options).boxed().await
             }
             Request::ShipmentFitness { shipment } => {
-                Ok(Response::Fitness(self.jobs.shipment_fitness_here(&shipment).boxed().await))
+                Ok(Response::Fitness(self.jobs.runner.shipment_fitness_here(&shipment).boxed().await))
             }
             Request::Unknown => Err(self.unknown_message()),
         }
@@ -224,7 +224,7 @@ impl Services {
             }
             FlowHeader::OutputsGet { outputs, bucket } => {
                 let parts = outputs.into_iter().map(move |output| (output, bucket));
-                self.jobs.serve_outputs(from, parts, read_end(flow).await?).await
+                self.jobs.exchange.serve_outputs(from, parts, read_end(flow).await?).await
             }
             FlowHeader::Scrub { bytes_per_second } => {
                 self.repair.serve_scrub(bytes_per_second, read_end(flow).await?).await
@@ -237,10 +237,10 @@ impl Services {
             }
             FlowHeader::Orders(orders) => {
                 self.await_links_as_guest().await;
-                self.jobs.serve_orders(from, *orders, flow).boxed().await
+                self.jobs.runner.serve_orders(from, *orders, flow).boxed().await
             }
             FlowHeader::OutputParts { parts } => {
-                self.jobs.serve_outputs(from, parts.into_iter(), read_end(flow).await?).boxed().await
+                self.jobs.exchange.serve_outputs(from, parts.into_iter(), read_end(flow).await?).boxed().await
             }
             FlowHeader::NamedActor => self.named_actors.serve_named_actor(flow).boxed().await,
             FlowHeader::Value => self.jobs.serve_value(flow).boxed().await,
@@ -253,7 +253,7 @@ impl Services {
             FlowHeader::Unknown => self.refuse_flow(flow, self.unknown_message()).await,
             FlowHeader::KeptAnswer(key) => self.kept_answers.serve_kept_answer(key, flow).await,
             FlowHeader::ActorRun => self.user_actors.serve_actor(flow).await,
-            FlowHeader::TaskAwait { output, epoch } => self.jobs.serve_await(output, epoch, flow).await,
+            FlowHeader::TaskAwait { output, epoch } => self.jobs.runner.serve_await(output, epoch, flow).await,
             FlowHeader::JobAdopt { job, epoch, plan } => {
                 self.jobs.serve_salvage(from, (job, epoch, plan), read_end(flow).await?).await
             }

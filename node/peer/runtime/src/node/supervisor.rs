@@ -97,7 +97,7 @@ impl Actor for Supervisor {
         services.membership.actor.set(members.clone());
         services.layouts.actor.set(layouts.clone());
         services.consensus.actor.set(registers.clone());
-        services.jobs.actor.set(worker.clone());
+        services.jobs.runner.actor.set(worker.clone());
         members_started.await??;
         layouts_started.await??;
         call!(layouts, LayoutMsg::Start)??;

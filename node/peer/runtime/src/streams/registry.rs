@@ -223,7 +223,7 @@ impl Streams {
 
     /// The names that have a marker, in order. Some may have been dropped lately.
     pub(super) async fn marked(&self) -> Result<Vec<ObjectName>> {
-        Ok(self.jobs.list_system(MARKERS).await?.iter().filter_map(|entry| name_of(&entry.name)).collect())
+        Ok(self.jobs.records.list_system(MARKERS).await?.iter().filter_map(|entry| name_of(&entry.name)).collect())
     }
 
     /// Those whose marker this peer has on its disk.

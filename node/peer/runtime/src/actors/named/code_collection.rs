@@ -32,7 +32,7 @@ pub(super) struct CodeCollections(Mutex<BTreeMap<String, bool>>);
 impl NamedActors {
     /// Schedules a collection for each bucket that has code.
     pub(super) async fn sweep_code(self: Arc<Self>) {
-        match self.jobs.list_system(SystemRecord::ActorCode.prefix()).await {
+        match self.jobs.records.list_system(SystemRecord::ActorCode.prefix()).await {
             Ok(records) => {
                 for (bucket, _) in records.iter().filter_map(|record| parse_record_name(&record.name)) {
                     self.collect_code_soon(bucket);
@@ -71,7 +71,8 @@ impl NamedActors {
     ///
     /// The order matters: it reads the ETags, then the pins, and then the heads.
     async fn collect_code(&self, bucket: &str) -> Result<bool> {
-        let mut records = self.jobs.list_system(&format!("{}{bucket}/", SystemRecord::ActorCode.prefix())).await?;
+        let mut records =
+            self.jobs.records.list_system(&format!("{}{bucket}/", SystemRecord::ActorCode.prefix())).await?;
         let is_shipped =
             |record: &ObjectEntry| parse_record_name(&record.name).is_some_and(|(_, is_shipped)| is_shipped);
         if !self.require_layout()?.everyone().into_iter().all(|member| self.is_live(member)) {

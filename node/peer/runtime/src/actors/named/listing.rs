@@ -68,7 +68,7 @@ impl NamedActors {
         after: Option<&str>,
     ) -> Result<NamedActorPage> {
         let mut page = NamedActorPage::default();
-        for prefix in caller.prefixes_to_list(prefix)?.into_iter().filter(|_| self.jobs.keeps_records()) {
+        for prefix in caller.prefixes_to_list(prefix)?.into_iter().filter(|_| self.jobs.records.keeps_records()) {
             let prefix = format!("{}{prefix}", SystemRecord::ActorHead.prefix());
             let mut after = after.map(|after| format!("{}{after}", SystemRecord::ActorHead.path()));
             loop {

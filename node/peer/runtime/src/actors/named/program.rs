@@ -109,7 +109,8 @@ impl NamedActors {
         };
         let request = encode_turn(&turn)?;
         let ask = |is_fresh| {
-            let (io, input) = (Arc::new(WorkerIo::new(self.jobs.clone())), stream::iter([Ok(request.clone())]).boxed());
+            let (io, input) =
+                (Arc::new(WorkerIo::new(self.jobs.runner.clone())), stream::iter([Ok(request.clone())]).boxed());
             let answer = programs.ask(program.clone(), code.needs.clone(), is_fresh, io, input, answer_end());
             answer.try_collect::<BytesMut>()
         };

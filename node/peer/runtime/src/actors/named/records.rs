@@ -203,7 +203,7 @@ impl NamedActors {
     }
 
     pub(super) fn require_mesh(&self) -> Result<()> {
-        if !self.jobs.keeps_records() {
+        if !self.jobs.records.keeps_records() {
             return Err(Error::invalid("named actors need a mesh", "start a peer with: shoal up -d --allow-exec"));
         }
         self.require_layout().map(drop)

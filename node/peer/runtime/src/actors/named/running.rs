@@ -46,7 +46,7 @@ impl Activation {
             }
         };
         self.fit_for = None;
-        let refusal = match self.actors.jobs.fitness_here(program.needs.clone()).await {
+        let refusal = match self.actors.jobs.runner.fitness_here(program.needs.clone()).await {
             Fitness::Ready { processes: Some(0) } => Refusal::Unfit(crate::capabilities::fitness::held_by_actors()),
             Fitness::Ready { .. } => match self.actors.actor_code(self.name.bucket(), &program.file).await {
                 Ok(_) => return Ok(self.fit_for.insert(class.clone()).clone()),

@@ -36,13 +36,13 @@ impl NamedActors {
     pub(super) async fn check_shipped(&self, bucket: &str, code: &ShippedCode) -> Result<(), Refusal> {
         let runner = self.require_shipped_runner()?;
         let shipment = self.read_shipment(bucket, code).await.map_err(refusal_for)?;
-        runner.fitness(shipment, Arc::new(WorkerIo::new(self.jobs.clone()))).await.map_err(refusal_for)
+        runner.fitness(shipment, Arc::new(WorkerIo::new(self.jobs.runner.clone()))).await.map_err(refusal_for)
     }
 
     pub(super) async fn run_shipped(&self, code: &ShippedCode, turn: TurnInput) -> Result<TurnOutput> {
         let runner = self.require_shipped_runner().map_err(Refusal::into_error)?;
         let shipment = self.read_shipment(turn.name.bucket(), code).await?;
-        runner.run_turn(shipment, turn, Arc::new(WorkerIo::new(self.jobs.clone()))).await
+        runner.run_turn(shipment, turn, Arc::new(WorkerIo::new(self.jobs.runner.clone()))).await
     }
 
     /// Pins the code of a request, and stores it if it is shipped. Keep the result until a head names that code.

@@ -35,7 +35,7 @@ const WOKEN_AT_ONCE: usize = 32;
 impl NamedActors {
     /// Begins to host named actors. Only the first call counts.
     pub(crate) fn host_named_actors(self: &Arc<Self>, runner: Option<Arc<dyn ActorRunner>>) {
-        if self.runner.set(runner).is_ok() && self.jobs.keeps_records() {
+        if self.runner.set(runner).is_ok() && self.jobs.records.keeps_records() {
             self.jobs.node.spawn_supervised("actor waker", self, Self::run_waker);
         }
     }

@@ -113,7 +113,7 @@ impl UserActors {
     }
 
     async fn require_fitness(self: &Arc<Self>, needs: ProgramNeeds) -> Result<(), Refusal> {
-        match self.jobs.fitness_here(needs).await {
+        match self.jobs.runner.fitness_here(needs).await {
             Fitness::Ready { processes: Some(0) } => Err(Refusal::Unavailable(held_by_actors())),
             Fitness::Ready { .. } => Ok(()),
             Fitness::Unfit(error) => Err(Refusal::Unfit(error)),
@@ -141,7 +141,7 @@ impl UserActors {
             reads: String::new(),
         });
         launch.needs = spec.needs.clone();
-        let events = programs.launch(launch, Arc::new(WorkerIo::new(self.jobs.clone())), input);
+        let events = programs.launch(launch, Arc::new(WorkerIo::new(self.jobs.runner.clone())), input);
         let events = parking_lot::Mutex::new(Some(events));
         let actor = self.hosted.take(|_| HostedActor { id, spec: spec.clone(), started_ms, events });
         let events = stream::poll_fn(move |context| match actor.events.lock().as_mut() {

@@ -149,7 +149,7 @@ impl Reading {
         let open = move |(at, pin): (usize, InputPin)| {
             let jobs = jobs.clone();
             async move {
-                let mut frames = jobs.fetch_output(pin, bucket).await?;
+                let mut frames = jobs.exchange.fetch_output(pin, bucket).await?;
                 // Each output begins with the schema, which only the first one keeps.
                 let skipped = usize::from(first + at > 0) + if at == position.output { position.frames } else { 0 };
                 for _ in 0..skipped {

@@ -206,6 +206,7 @@ impl CoordinatorState {
             loop {
                 tries_left -= 1;
                 match jobs
+                    .records
                     .store_answer(job, epoch, &caller, jobs.answer_frames(AnswerPart::whole(outputs.clone(), encoding)))
                     .await
                 {

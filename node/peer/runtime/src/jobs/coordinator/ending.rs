@@ -131,7 +131,7 @@ impl CoordinatorState {
         let (job, forgets) = (self.record.job, self.jobs.has_injected(InjectedBug::ForgetsToCancel));
         for peer in std::mem::take(&mut self.involved).into_iter().filter(|_| !forgets) {
             if peer == self.jobs.me {
-                self.jobs.actor.cast(WorkerMsg::Release(job));
+                self.jobs.runner.actor.cast(WorkerMsg::Release(job));
                 continue;
             }
             let jobs = self.jobs.clone();

@@ -138,6 +138,6 @@ impl Jobs {
         if peer != self.me {
             return assigned;
         }
-        (assigned + self.foreign_tasks.load(Relaxed)).saturating_sub(self.waiters.count() as u32)
+        (assigned + self.runner.foreign_tasks.load(Relaxed)).saturating_sub(self.runner.waiters.count() as u32)
     }
 }

@@ -82,7 +82,7 @@ impl CoordinatorState {
                 jobs.require_written(writer.as_deref(), &record).await?;
             }
             let search = match record.repeats {
-                Some(first) => jobs.find_commit(&work, first.submitted_ms, tables.clone()).await?,
+                Some(first) => jobs.records.find_commit(&work, first.submitted_ms, tables.clone()).await?,
                 None => CommitSearch::Absent,
             };
             let plan = Arc::new(match search {
@@ -396,7 +396,7 @@ impl Jobs {
 
     async fn require_written(&self, writer: Option<&RecordWriter>, record: &JobRecord) -> Result<()> {
         match writer {
-            Some(writer) if writer.write(self, record).await? != RecordWriteOutcome::Stored => {
+            Some(writer) if writer.write(&self.records, record).await? != RecordWriteOutcome::Stored => {
                 Err(superseded(record.job))
             }
             Some(_) | None => Ok(()),

@@ -115,7 +115,7 @@ impl CoordinatorState {
         self.jobs.spawn("job record", async move {
             let is_last = record.ending().is_some();
             loop {
-                let written = writer.write(&jobs, &record).await;
+                let written = writer.write(&jobs.records, &record).await;
                 let may_pass = written.as_ref().is_err_and(|error| error.class() == ErrorClass::Retry);
                 if myself.cast(CoordinatorMsg::Recorded { written, is_last }).is_err() || !may_pass {
                     return;

@@ -19,7 +19,7 @@ impl Jobs {
     pub(super) fn drop_outputs(self: &Arc<Self>, pins: &[InputPin]) {
         let mut held: BTreeMap<PeerId, Vec<OutputId>> = BTreeMap::new();
         pins.iter().for_each(|pin| held.entry(pin.holder).or_default().push(pin.output));
-        self.drop_outputs_here(held.remove(&self.me).unwrap_or_default());
+        self.runner.drop_outputs_here(held.remove(&self.me).unwrap_or_default());
         for (peer, outputs) in held {
             let jobs = self.clone();
             self.spawn("drop outputs", async move {

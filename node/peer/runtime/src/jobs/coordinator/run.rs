@@ -58,7 +58,7 @@ impl Jobs {
         }
         let (output, fragment) = (spec.output, Some(fragment));
         let order = |report| WorkerMsg::Run(Box::new(Assignment { spec, terms, job_terms, fragment, report }));
-        let result = self.order_task(output, order, async { stop.await.is_ok() }).await?;
+        let result = self.runner.order_task(output, order, async { stop.await.is_ok() }).await?;
         Some(AttemptOutcome { result, has_reached: true })
     }
 
@@ -72,7 +72,7 @@ impl Jobs {
     ) -> Option<AttemptOutcome> {
         let mut outcome = if peer == self.me {
             let order = |report| WorkerMsg::Await { output, epoch, report };
-            let result = self.order_task(output, order, async { stop.await.is_ok() }).await?;
+            let result = self.runner.order_task(output, order, async { stop.await.is_ok() }).await?;
             AttemptOutcome { result, has_reached: true }
         } else {
             self.await_there(peer, FlowHeader::TaskAwait { output, epoch }, stop).await?

@@ -31,7 +31,7 @@ pub(super) struct Runners {
 
 impl Runners {
     pub(super) fn of(jobs: &Jobs, work: &JobWork, is_taken_over: bool) -> Self {
-        let _shipment = work.shipment().map(|shipment| jobs.hold_shipment(shipment));
+        let _shipment = work.shipment().map(|shipment| jobs.runner.hold_shipment(shipment));
         Self { survey: RunnerSurvey::default(), had_runner: is_taken_over, lacking_since: None, _shipment }
     }
 }

@@ -99,7 +99,7 @@ impl CoordinatorState {
         let (jobs, work, tables) = (self.jobs.clone(), self.work.clone(), self.tables(true));
         let since_ms = self.record.first_run().submitted_ms;
         self.begin_step("settle", async move {
-            CoordinatorMsg::Settled(jobs.find_commit(&work, since_ms, tables.clone()).await, tables)
+            CoordinatorMsg::Settled(jobs.records.find_commit(&work, since_ms, tables.clone()).await, tables)
         });
     }
 

@@ -215,7 +215,7 @@ impl Jobs {
             JobStanding::Over => return Ok(None),
             JobStanding::Unknown => {}
         }
-        match self.read_record(job).await? {
+        match self.records.read_record(job).await? {
             Some((record, etag)) if record.job == job && record.ending().is_none() => {
                 self.ensure_coordinator(record, etag).await.map(Some)
             }

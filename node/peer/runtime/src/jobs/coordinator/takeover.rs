@@ -103,7 +103,7 @@ impl Jobs {
         let predecessor = std::mem::replace(&mut record.coordinator, self.me);
         record.epoch += 1;
         let writer = Arc::new(RecordWriter::after(etag));
-        if writer.write(self, &record).await? != RecordWriteOutcome::Stored {
+        if writer.write(&self.records, &record).await? != RecordWriteOutcome::Stored {
             return Err(self.not_ready("another peer has taken the job over"));
         }
         tracing::info!(job = %record.job, from = %predecessor.short(), epoch = record.epoch, "took a job over");
@@ -117,7 +117,7 @@ impl Jobs {
 
     /// Cancels a job whose coordinator is gone, if no live peer could take it over. Returns whether it did.
     pub(crate) async fn cancel_stranded(self: &Arc<Self>, job: JobId) -> Result<bool> {
-        let Some((record, etag)) = self.read_record(job).await?.filter(|(record, _)| record.job == job) else {
+        let Some((record, etag)) = self.records.read_record(job).await?.filter(|(record, _)| record.job == job) else {
             return Ok(false);
         };
         let is_stranded =
@@ -285,7 +285,7 @@ impl Jobs {
     }
 
     async fn salvage_here(&self, coordinator: PeerId, job: JobId, epoch: u32, plan: u32) -> Result<Vec<Salvage>> {
-        let worker = self.actor.require(self)?;
+        let worker = self.runner.actor.require(self)?;
         let found = call!(worker, |reply| WorkerMsg::Adopt { job, coordinator, epoch, plan, reply });
         let mut found = found.map_err(|_| self.not_ready("its worker has stopped"))??;
         found.extend(self.standbys.note_before(job, epoch, self.ports.clock.now()).map(Salvage::Note));

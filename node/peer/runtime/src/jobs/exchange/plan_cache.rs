@@ -11,7 +11,7 @@ use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{Error, FragmentId, PeerId, Result, TaskSpec, wire};
 use tokio::sync::Mutex as Turns;
 
-use crate::jobs::Jobs;
+use crate::jobs::exchange::Exchange;
 
 /// The longest plan fragment that a worker takes, in bytes.
 const FRAGMENT_BYTES_MAX: u32 = 128 << 20;
@@ -41,7 +41,7 @@ struct PlanCacheState {
 }
 
 impl PlanCache {
-    pub(crate) async fn get(&self, jobs: &Arc<Jobs>, spec: &TaskSpec) -> Result<Bytes> {
+    pub(crate) async fn get(&self, exchange: &Arc<Exchange>, spec: &TaskSpec) -> Result<Bytes> {
         if let Some(bytes) = self.kept(spec.fragment) {
             return Ok(bytes);
         }
@@ -52,7 +52,7 @@ impl PlanCache {
         if let Some(bytes) = self.kept(spec.fragment) {
             return Ok(bytes);
         }
-        let bytes = jobs.fetch_fragment(spec).await?;
+        let bytes = exchange.fetch_fragment(spec).await?;
         self.keep(spec.fragment, &bytes);
         drop(turn);
         Ok(bytes)
@@ -118,7 +118,7 @@ pub(crate) async fn refer(mut writer: Box<dyn FlowWriter>, source: PeerId) -> Re
     writer.finish().await
 }
 
-impl Jobs {
+impl Exchange {
     async fn fetch_fragment(&self, spec: &TaskSpec) -> Result<Bytes> {
         let source = match self.ask_for_fragment(spec.coordinator, spec).await? {
             FragmentReply::Fragment(bytes) => return Ok(bytes),
@@ -137,7 +137,7 @@ impl Jobs {
     async fn ask_for_fragment(&self, peer: PeerId, spec: &TaskSpec) -> Result<FragmentReply> {
         let work = async {
             let header = FlowHeader::FragmentGet { job: spec.output.task.job, fragment: spec.fragment };
-            let Flow { writer, mut reader } = self.ports.transport.open(peer, header.encode()?).await?;
+            let Flow { writer, mut reader } = self.node.ports.transport.open(peer, header.encode()?).await?;
             writer.finish().await?;
             let bytes = match rpc::first_frame::<u32>(&mut reader, peer).await? {
                 REFERRAL => return rpc::first_frame(&mut reader, peer).await.map(FragmentReply::Referral),
@@ -149,7 +149,7 @@ impl Jobs {
             }
             Ok(FragmentReply::Fragment(bytes))
         };
-        self.timeout("fetching a plan", self.config.timing.chunk, work).await
+        self.node.timeout("fetching a plan", self.node.config.timing.chunk, work).await
     }
 }
 
@@ -195,7 +195,7 @@ mod tests {
                 memory_bytes: 1,
             };
             let (services, fragments) = (self.services.clone(), self.fragments.clone());
-            let mut task = async move { fragments.get(&services.jobs, &spec).await }.boxed();
+            let mut task = async move { fragments.get(&services.jobs.exchange, &spec).await }.boxed();
             assert!((&mut task).now_or_never().is_none(), "it has to wait");
             task
         }

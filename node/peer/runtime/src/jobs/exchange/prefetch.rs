@@ -14,12 +14,13 @@ use futures::future::{Either, select};
 use futures::{FutureExt, TryStreamExt};
 use parking_lot::Mutex;
 use shoal_job::PrefetchOrder;
-use shoal_messages::{FlowHeader, Request};
+use shoal_messages::FlowHeader;
 use shoal_ports::{FrameStream, OutputSelection};
 use shoal_types::{Error, JobId, OutputId, PeerId, Result, StageId};
 
 use self::stitch::{OutputStart, stitch};
-use crate::jobs::{Jobs, exchange};
+use crate::jobs::exchange;
+use crate::jobs::exchange::Exchange;
 
 /// The flows that a job has open at once. They hide each other's round trips.
 const FLOWS_MAX: usize = 3;
@@ -113,21 +114,7 @@ impl Prefetched {
     }
 }
 
-impl Jobs {
-    /// Passes an order of the scheduler on to its peer.
-    pub(crate) fn order_prefetch(self: &Arc<Self>, order: PrefetchOrder) {
-        if order.peer == self.me {
-            return self.prefetch_here(order);
-        }
-        let PrefetchOrder { peer, outputs, buckets, bucket_bytes } = order;
-        let jobs = self.clone();
-        self.spawn("order prefetch", async move {
-            if let Err(error) = jobs.call(peer, Request::Prefetch { outputs, buckets, bucket_bytes }).await {
-                tracing::debug!(%error, peer = %peer.short(), "a peer does not prefetch");
-            }
-        });
-    }
-
+impl Exchange {
     /// Begins to fetch what an order names.
     pub(crate) fn prefetch(self: &Arc<Self>, job: JobId, order: &PrefetchOrder) {
         let mut jobs = self.prefetched.0.lock();
@@ -143,10 +130,10 @@ impl Jobs {
         let missing = std::mem::replace(&mut state.flows, FLOWS_MAX)..FLOWS_MAX;
         drop(jobs);
         for this in missing.map(|_| self.clone()) {
-            self.spawn("prefetch", async move {
+            self.node.spawn("prefetch", async move {
                 while let Some((holder, batch)) = this.prefetched.next_batch(job) {
                     let fetch = this.prefetch_batch(holder, batch);
-                    if let Err(error) = this.timeout("a prefetch", this.config.timing.chunk, fetch).await {
+                    if let Err(error) = this.node.timeout("a prefetch", this.node.config.timing.chunk, fetch).await {
                         tracing::debug!(%error, holder = %holder.short(), "tasks will fetch for themselves");
                         this.prefetched.give_up_on(job, holder);
                     }
@@ -157,8 +144,9 @@ impl Jobs {
 
     /// It does not wait for a busy holder or relay, since tasks that hold other flows may wait for it.
     async fn prefetch_batch(&self, holder: PeerId, batch: Batch) -> Result<()> {
-        let reserve =
-            |bytes| self.ports.compute.reserve_prefetch(bytes).ok_or(Error::Busy { peer: self.me, retry_after_ms: 0 });
+        let reserve = |bytes| {
+            self.node.ports.compute.reserve_prefetch(bytes).ok_or(Error::Busy { peer: self.node.me, retry_after_ms: 0 })
+        };
         reserve(FLOW_BYTES)?;
         let parts = Vec::from_iter(batch.iter().map(|((bucket, output), ..)| (*output, *bucket)));
         let mut outputs = Vec::from_iter(parts.iter().map(|(output, _)| *output)).into_iter();
@@ -189,7 +177,7 @@ impl Jobs {
             return self.fetch_outputs(holder, outputs, number).await;
         }
         let (mut starts, mut missing) = (Vec::new(), Vec::new());
-        let patience = self.ports.clock.sleep(self.config.timing.call).shared();
+        let patience = self.node.ports.clock.sleep(self.node.config.timing.call).shared();
         for (output, parts) in outputs.into_iter().zip(taken) {
             let (mut frames, mut rest) = (VecDeque::new(), buckets.clone());
             for part in parts {

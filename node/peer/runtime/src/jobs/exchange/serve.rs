@@ -1,33 +1,13 @@
-//! Sends plans and outputs to the peers that run the tasks of a job.
+//! Sends outputs to the peers that run the tasks of a job.
 
-use shoal_cluster::common::rpc::{send_error, send_with_length};
 use shoal_ports::{FlowWriter, FrameStream};
-use shoal_types::{Error, FragmentId, JobId, OutputId, PeerId, Result};
+use shoal_types::{OutputId, PeerId, Result};
 
 use crate::jobs::answer::AnswerEncoding;
-use crate::jobs::exchange::plan_cache;
-use crate::jobs::{Jobs, exchange};
+use crate::jobs::exchange;
+use crate::jobs::exchange::Exchange;
 
-impl Jobs {
-    /// Sends a plan fragment of a job that this peer coordinates, or one that it has fetched itself.
-    pub(crate) async fn serve_fragment(
-        &self,
-        to: PeerId,
-        job: JobId,
-        fragment: FragmentId,
-        writer: Box<dyn FlowWriter>,
-    ) -> Result<()> {
-        let bytes = match self.fragment(job, fragment, to) {
-            Some((_, Some(source))) => return plan_cache::refer(writer, source).await,
-            Some((bytes, None)) => Some(bytes),
-            None => self.fetched_fragments.once_fetched(fragment).await,
-        };
-        match bytes {
-            Some(bytes) => send_with_length(writer, bytes).await,
-            None => send_error(writer, Error::Cancelled).await,
-        }
-    }
-
+impl Exchange {
     /// Sends a peer these buckets of these outputs, as far as they are kept here.
     pub(crate) async fn serve_outputs(
         &self,
@@ -35,7 +15,7 @@ impl Jobs {
         parts: impl Iterator<Item = (OutputId, u32)>,
         writer: Box<dyn FlowWriter>,
     ) -> Result<()> {
-        let is_nearby = self.members.look(|members| members.machine(to)) == Some(self.config.info.machine);
+        let is_nearby = self.node.members.look(|members| members.machine(to)) == Some(self.node.config.info.machine);
         exchange::send(parts.map(|(output, bucket)| self.output_frames(output, bucket, is_nearby)), writer).await
     }
 
@@ -45,10 +25,10 @@ impl Jobs {
             Some(encoding) => (0, encoding == AnswerEncoding::Uncompressed),
             None => (bucket, is_nearby),
         };
-        match self.ports.rust.as_ref().map(|rust| rust.output(output, bucket)) {
+        match self.node.ports.rust.as_ref().map(|rust| rust.output(output, bucket)) {
             Some(Ok(frames)) => Ok(frames),
-            _ if is_uncompressed => self.ports.compute.output_nearby(output, bucket),
-            _ => self.ports.compute.output(output, bucket),
+            _ if is_uncompressed => self.node.ports.compute.output_nearby(output, bucket),
+            _ => self.node.ports.compute.output(output, bucket),
         }
     }
 }

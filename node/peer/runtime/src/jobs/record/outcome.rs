@@ -7,8 +7,7 @@ use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::CommitSearch;
 use shoal_types::{Error, ErrorClass, JobId, JobOptions, JobWork, QuerySource, Result};
 
-use crate::jobs::Jobs;
-use crate::jobs::record::{JobRecord, name_of};
+use crate::jobs::record::{JobRecord, Records, name_of};
 use crate::jobs::tables::Tables;
 
 /// How long the record of a write is kept by default if its outcome was in doubt: its client may come back late.
@@ -79,14 +78,14 @@ pub(crate) fn needs_receipt(options: &JobOptions) -> bool {
     options.request_id.is_some() && options.keep_ms.is_none() && !options.is_detached
 }
 
-impl Jobs {
+impl Records {
     /// Notes in the record of a write that its client has the answer, so that the record expires as usual.
     /// It then leaves no tombstone if the client has drawn the request's id and no user has repeated it.
     pub(crate) fn record_receipt(self: &Arc<Self>, job: JobId, is_repeat: bool) {
-        let jobs = self.clone();
-        self.spawn("job receipt", async move {
-            jobs.ports.clock.sleep(RECEIPT_DELAY).await;
-            if let Ok(Some((mut record, etag))) = jobs.read_record(job).await
+        let records = self.clone();
+        self.node.spawn("job receipt", async move {
+            records.node.ports.clock.sleep(RECEIPT_DELAY).await;
+            if let Ok(Some((mut record, etag))) = records.read_record(job).await
                 && record.job == job
                 && record.awaits_receipt()
                 && let Ok(name) = name_of(job)
@@ -94,7 +93,7 @@ impl Jobs {
                 record.options.keep_ms = Some(JobOptions::ATTACHED_KEEP_MS);
                 record.is_remembered = is_repeat || record.options.request_id.is_some_and(|id| !id.is_drawn());
                 // If this fails, the record is only kept longer.
-                let _ = jobs.put_record(&name, &record, PutCondition::IfMatch(etag)).await;
+                let _ = records.put_record(&name, &record, PutCondition::IfMatch(etag)).await;
             }
         });
     }
@@ -106,6 +105,6 @@ impl Jobs {
             JobWork::Source { source, .. } => source.clone(),
             JobWork::Program(_) | JobWork::Rust(_) => return Ok(CommitSearch::Untraceable),
         };
-        self.ports.compute.find_commit(source, since_ms, tables).await
+        self.node.ports.compute.find_commit(source, since_ms, tables).await
     }
 }

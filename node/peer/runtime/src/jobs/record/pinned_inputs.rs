@@ -4,14 +4,13 @@
 
 use shoal_types::{ChunkRef, Etag, Format, JobId, Manifest, ObjectEntry, ObjectName, Result};
 
-use crate::jobs::Jobs;
-use crate::jobs::record::key_of;
 use crate::jobs::record::stored_answer::ANSWERS;
+use crate::jobs::record::{Records, key_of};
 
 /// The ETag of every list.
 const ETAG: &str = "pinned-inputs";
 
-impl Jobs {
+impl Records {
     /// Keeps chunks until the first sweep after the job's end. The job must have its record.
     pub(crate) async fn pin_chunks(&self, job: JobId, kind: &str, chunks: &[ChunkRef]) -> Result<()> {
         for (number, chunks) in chunks.chunks(Manifest::CHUNKS_MAX).enumerate() {
@@ -21,7 +20,7 @@ impl Jobs {
                 etag: Etag(ETAG.into()),
                 md5: None,
                 format: Format::Bytes,
-                modified_ms: self.ports.clock.wall_ms(),
+                modified_ms: self.node.ports.clock.wall_ms(),
                 chunks: chunks.to_vec(),
                 inline: None,
                 reading: None,
@@ -33,6 +32,6 @@ impl Jobs {
 }
 
 /// Whether an entry in the folder of answers is such a list.
-pub(super) fn is_pinned_inputs(entry: &ObjectEntry) -> bool {
+pub(crate) fn is_pinned_inputs(entry: &ObjectEntry) -> bool {
     entry.manifest.etag.0 == ETAG
 }

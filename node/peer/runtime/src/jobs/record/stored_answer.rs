@@ -10,8 +10,7 @@ use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_ports::{ByteStream, FrameStream};
 use shoal_types::{Caller, Error, Format, JobId, ObjectName, Result};
 
-use crate::jobs::Jobs;
-use crate::jobs::record::key_of;
+use crate::jobs::record::{Records, key_of};
 
 /// The folder of the answers. Their names begin with that of their record.
 pub(crate) const ANSWERS: &str = SystemRecord::Answer.prefix();
@@ -26,7 +25,7 @@ pub(crate) enum StoredAnswer {
     Object(ObjectName),
 }
 
-impl Jobs {
+impl Records {
     pub(crate) async fn store_answer(
         &self,
         job: JobId,

@@ -10,13 +10,12 @@ use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_types::{Error, JobId, JobOptions, ObjectEntry, ObjectName, ProgramReport, Result};
 
-use crate::jobs::Jobs;
 use crate::jobs::record::stored_answer::StoredAnswer;
 use crate::jobs::record::title::without_url_secrets;
-use crate::jobs::record::{JobEnding, JobProgress, JobRecord, key_of, listed_expiry, name_of};
+use crate::jobs::record::{JobEnding, JobProgress, JobRecord, Records, key_of, listed_expiry, name_of};
 
 /// The folder of the tombstones.
-pub(super) const TOMBSTONES: &str = SystemRecord::JobTombstone.prefix();
+pub(crate) const TOMBSTONES: &str = SystemRecord::JobTombstone.prefix();
 
 /// How long after its submission the request of a write is remembered.
 const REMEMBERED_MS: u64 = 366 * 24 * 3_600_000;
@@ -42,7 +41,7 @@ impl JobRecord {
     }
 
     /// Takes the answer and the report out of the record of an ended job. Both may quote rows.
-    pub(super) fn without_answer(mut self) -> Self {
+    pub(crate) fn without_answer(mut self) -> Self {
         if let JobProgress::Ended(ending) = &mut self.progress {
             let ending = Arc::make_mut(ending);
             (ending.answer, ending.details.has_answer, ending.report) = (None, false, ProgramReport::default());
@@ -66,12 +65,12 @@ impl JobRecord {
     }
 }
 
-impl Jobs {
+impl Records {
     /// Brings back the record of an earlier run of this request, if that has expired and is remembered.
     pub(crate) async fn restore_record(&self, request: &JobRecord) -> Result<()> {
         let Some(work) = request.work().filter(|_| request.options.request_id.is_some()) else { return Ok(()) };
         for _ in 0..RESTORE_TRIES {
-            let now_ms = self.ports.clock.wall_ms();
+            let now_ms = self.node.ports.clock.wall_ms();
             // A tombstone is written before its record is deleted, so it is read after.
             let (record, etag) = self.read_record(request.job).await?.unzip();
             let earlier = match record {
@@ -90,7 +89,7 @@ impl Jobs {
                 return Ok(());
             }
         }
-        Err(self.not_ready("too many write the record of one job"))
+        Err(self.node.not_ready("too many write the record of one job"))
     }
 
     /// Writes the tombstone of a listed record, which may then be deleted. Returns false if it cannot be read yet.
@@ -111,7 +110,7 @@ impl Jobs {
 
     /// Deletes the tombstones that have expired. It holds one page of them at a time.
     pub(crate) async fn sweep_tombstones(&self) -> Result<()> {
-        let (mut after, now_ms) = (None::<String>, self.time.expiry_ms());
+        let (mut after, now_ms) = (None::<String>, self.node.time.expiry_ms());
         loop {
             let (page, has_more) = self.metadata.list_system(TOMBSTONES, after.as_deref(), PAGE).await?;
             for entry in &page {

@@ -7,7 +7,7 @@ use shoal_types::{Error, ErrorClass, Etag, Result};
 use tokio::sync::Mutex;
 
 use super::{JobProgress, JobRecord, name_of};
-use crate::jobs::Jobs;
+use crate::jobs::record::Records;
 
 /// How often a write is tried, as long as the time limit of a name has not passed.
 const TRIES: u32 = 6;
@@ -47,7 +47,7 @@ impl RecordWriter {
     ///
     /// # Errors
     /// Of the store. The record may have changed all the same.
-    pub(crate) async fn write(&self, jobs: &Jobs, record: &JobRecord) -> Result<RecordWriteOutcome> {
+    pub(crate) async fn write(&self, records: &Records, record: &JobRecord) -> Result<RecordWriteOutcome> {
         let mut last = self.0.lock().await;
         let step = match &record.progress {
             JobProgress::Planning { tries, .. } => (0, *tries),
@@ -58,18 +58,18 @@ impl RecordWriter {
             return Ok(RecordWriteOutcome::Stored);
         }
         last.step = step;
-        let (deadline, mut tries) = (jobs.ports.clock.now() + jobs.config.timing.name, 0);
+        let (deadline, mut tries) = (records.node.ports.clock.now() + records.node.config.timing.name, 0);
         loop {
             tries += 1;
-            match last.replace(jobs, record).await {
+            match last.replace(records, record).await {
                 Ok(Some(written)) => return Ok(written),
                 Ok(None) if tries < TRIES => {}
-                Ok(None) => return Err(jobs.not_ready("too many write the record of one job")),
+                Ok(None) => return Err(records.node.not_ready("too many write the record of one job")),
                 Err(error) if error.class() == ErrorClass::Retry && tries < TRIES => {
-                    if jobs.ports.clock.now() >= deadline {
+                    if records.node.ports.clock.now() >= deadline {
                         return Err(error);
                     }
-                    jobs.ports.clock.sleep(PAUSE).await;
+                    records.node.ports.clock.sleep(PAUSE).await;
                 }
                 Err(error) => return Err(error),
             }
@@ -79,14 +79,14 @@ impl RecordWriter {
 
 impl LastVersion {
     /// One compare-and-set. `None` if it is to be tried again on the version that was found.
-    async fn replace(&mut self, jobs: &Jobs, record: &JobRecord) -> Result<Option<RecordWriteOutcome>> {
+    async fn replace(&mut self, records: &Records, record: &JobRecord) -> Result<Option<RecordWriteOutcome>> {
         let name = name_of(record.job)?;
-        let stored = jobs.store_record(&name, record).await?;
+        let stored = records.store_record(&name, record).await?;
         let manifest = &stored.content;
         let condition = self.etag.clone().map_or(PutCondition::IfAbsent, PutCondition::IfMatch);
-        let found = match jobs.objects.name_if(&name, manifest, condition).await {
+        let found = match records.objects.name_if(&name, manifest, condition).await {
             Ok(()) => Some((record.clone(), manifest.etag.clone())),
-            Err(Error::Conflict { .. } | Error::NotFound { .. }) => jobs.read_record(record.job).await?,
+            Err(Error::Conflict { .. } | Error::NotFound { .. }) => records.read_record(record.job).await?,
             Err(error) => return Err(error),
         };
         match found {
@@ -101,7 +101,7 @@ impl LastVersion {
                 Ok(is_stored.then_some(RecordWriteOutcome::Stored))
             }
             _ if self.is_ours => Ok(Some(RecordWriteOutcome::Superseded)),
-            Some((there, _)) if !is_replaceable(&there, jobs.ports.clock.wall_ms()) => {
+            Some((there, _)) if !is_replaceable(&there, records.node.ports.clock.wall_ms()) => {
                 Ok(Some(RecordWriteOutcome::Taken))
             }
             other => {

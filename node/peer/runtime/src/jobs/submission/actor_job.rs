@@ -37,7 +37,7 @@ impl Jobs {
         let mut tries = 0;
         loop {
             // A write of unknown outcome would run again.
-            if let Some((earlier, _)) = self.read_record(self.new_job_id(Some(request))).await?
+            if let Some((earlier, _)) = self.records.read_record(self.new_job_id(Some(request))).await?
                 && let Some(failure) =
                     earlier.ending().and_then(|it| it.failure.clone()).filter(|_| earlier.is_cancelled)
             {
@@ -45,7 +45,7 @@ impl Jobs {
             }
             let job = match self.submit_actor_job(caller, work, request).await {
                 Ok(job) => job,
-                Err(error) => match self.read_record(self.new_job_id(Some(request))).await? {
+                Err(error) => match self.records.read_record(self.new_job_id(Some(request))).await? {
                     Some((earlier, _)) => earlier.job,
                     None if matches!(error, Error::Forbidden { .. }) => return Ok(JobEnd::Outcome(Err(error))),
                     None => return Err(error),
@@ -56,7 +56,7 @@ impl Jobs {
                 Err(error) => error,
             };
             // Only the record tells whether the job has failed, or this peer has lost sight of it.
-            let Some((record, _)) = self.read_record(job).await? else { return Err(error) };
+            let Some((record, _)) = self.records.read_record(job).await? else { return Err(error) };
             tries += 1;
             // The key that adopts the job submits the same attempt, which commits at most once.
             if record.is_unsettled() && !record.is_cancelled && attempt.is_some() && self.has_ended_key(caller).await? {

@@ -120,7 +120,7 @@ impl Follower {
             let update = follower.next_update().await.and_then(|update| follower.charge_for(update));
             let update = update.map_err(|error| follower.explain(error));
             if matches!(update, Ok(Update::Summary(_))) && follower.write.as_ref().is_some_and(needs_receipt) {
-                follower.jobs.record_receipt(job, follower.is_repeat);
+                follower.jobs.records.record_receipt(job, follower.is_repeat);
             }
             let goes_on = !matches!(update, Err(_) | Ok(Update::Summary(_)));
             Some((update, goes_on.then_some(follower)))
@@ -234,7 +234,7 @@ impl Follower {
         while !self.has_whole_answer {
             let Some(frames) = &mut self.frames else {
                 let answer = ending.answer.as_ref().ok_or_else(|| not_kept(self.job))?;
-                let frames = self.jobs.read_answer(self.job, answer).await?;
+                let frames = self.jobs.records.read_answer(self.job, answer).await?;
                 self.begin(frames);
                 continue;
             };

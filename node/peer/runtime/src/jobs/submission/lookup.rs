@@ -41,7 +41,7 @@ impl Jobs {
                 return Ok(details);
             }
             let now_ms = self.ports.clock.wall_ms();
-            let record = self.read_record(job).await?.map(|(record, _)| record);
+            let record = self.records.read_record(job).await?.map(|(record, _)| record);
             let record = record.filter(|record| record.job == job && !record.is_expired(now_ms));
             record.map(|record| record.details(now_ms)).ok_or_else(|| no_such_job(job))
         })
@@ -90,13 +90,13 @@ impl Jobs {
             let known: BTreeSet<String> = all.iter().map(|(job, _)| format!("{RECORDS}{}", key_of(job.id))).collect();
             let now_ms = self.ports.clock.wall_ms();
             let recorded = async {
-                let mut entries = self.list_system(RECORDS).await?;
+                let mut entries = self.records.list_system(RECORDS).await?;
                 entries.retain(|it| {
                     !known.contains(it.name.key()) && listed_expiry(&it.manifest).is_none_or(|ms| ms > now_ms)
                 });
                 entries.sort_by_key(|entry| Reverse(entry.manifest.modified_ms));
                 entries.truncate(self.config.bounds.finished_jobs);
-                let reads: Vec<_> = entries.iter().map(|entry| self.decode_record(&entry.manifest)).collect();
+                let reads: Vec<_> = entries.iter().map(|entry| self.records.decode_record(&entry.manifest)).collect();
                 Ok(stream::iter(reads).buffered(READ_AT_ONCE).collect::<Vec<_>>().await)
             };
             match self.timeout("listing the records of jobs", self.config.timing.name, recorded).await {
@@ -159,7 +159,7 @@ impl Jobs {
                 return Ok(*report);
             }
         }
-        let record = self.read_record(job).await?.map(|(record, _)| record).filter(|record| record.job == job);
+        let record = self.records.read_record(job).await?.map(|(record, _)| record).filter(|record| record.job == job);
         let record = record.filter(|record| !record.is_expired(self.ports.clock.wall_ms()));
         record.and_then(|record| Some(record.ending()?.report.clone())).ok_or_else(|| {
             let what = format!("there is no finished job {job} on any peer that answers");
@@ -175,7 +175,7 @@ impl Jobs {
         if self.standing(job) == JobStanding::Runs {
             return Ok(JobLocation::Running(self.me));
         }
-        let missing = match self.read_record(job).await {
+        let missing = match self.records.read_record(job).await {
             Ok(Some((record, etag))) if record.job == job => {
                 return match record.ending() {
                     Some(ending) => Ok(JobLocation::Ended(ending.clone())),

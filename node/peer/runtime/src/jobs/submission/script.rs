@@ -40,7 +40,7 @@ impl Jobs {
         source: QuerySource,
         query: Query,
     ) -> Result<(JobId, Vec<Bytes>)> {
-        if !self.keeps_records() {
+        if !self.records.keeps_records() {
             return Err(Error::invalid("a script as one job needs a mesh", "send the statements one by one"));
         }
         // Scripts that kept their places could fill the queue, and wait for their statements for ever.

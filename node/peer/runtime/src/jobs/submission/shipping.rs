@@ -99,7 +99,7 @@ impl Jobs {
         }
         // A repeated request needs no peer to find its job.
         if let Some(request) = options.request_id
-            && self.read_record(self.new_job_id(Some(caller.scoped(request)))).await?.is_some()
+            && self.records.read_record(self.new_job_id(Some(caller.scoped(request)))).await?.is_some()
         {
             return Ok(());
         }
@@ -113,12 +113,12 @@ impl Jobs {
         };
         let chunks: Vec<_> = shipment.chunks().cloned().collect();
         for _ in 1..PIN_ATTEMPTS {
-            match self.pin_chunks(record.job, "code", &chunks).await {
+            match self.records.pin_chunks(record.job, "code", &chunks).await {
                 Err(error) if error.class() == ErrorClass::Retry => {}
                 outcome => return outcome,
             }
         }
-        self.pin_chunks(record.job, "code", &chunks).await
+        self.records.pin_chunks(record.job, "code", &chunks).await
     }
 
     /// Whether this program has ever seen a member of `shoal up`, whose version has no hash of capabilities.

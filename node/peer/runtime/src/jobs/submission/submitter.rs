@@ -19,7 +19,7 @@ impl Jobs {
             if let Some(key) = self.keys_elsewhere(Some(job)).await.remove(&job) {
                 return Ok(key);
             }
-            let record = self.read_record(job).await?.filter(|(record, _)| record.job == job);
+            let record = self.records.read_record(job).await?.filter(|(record, _)| record.job == job);
             record.map(|(record, _)| record.key()).ok_or_else(|| no_such_job(job))
         })
     }

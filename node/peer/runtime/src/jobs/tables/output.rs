@@ -5,14 +5,18 @@ use std::sync::Arc;
 
 use futures::TryStreamExt;
 use parking_lot::Mutex;
+use shoal_cluster::common::node::Node;
+use shoal_objects::metadata::Metadata;
+use shoal_objects::objects::Objects;
 use shoal_objects::objects::unpublished::UnpublishedObject;
 use shoal_ports::{ByteStream, LocalFiles};
 use shoal_types::{
     Error, Etag, Format, JobId, Manifest, ObjectName, ProgramOutput, Result, is_remote_url, is_web_url, shown_url,
 };
 
-use crate::jobs::Jobs;
 use crate::jobs::tables::remote::StagedFile;
+use crate::remote::RemoteBlocks;
+use crate::result_cache::results::KeptResults;
 
 /// Jobs that are remembered to be over, so that nothing is kept for them any more.
 const OVER_MAX: usize = 1_024;
@@ -77,7 +81,18 @@ impl StoredOutputs {
     }
 }
 
-impl Jobs {
+/// Lists, stores and publishes the files of jobs, in the mesh and in remote stores.
+pub(crate) struct JobFiles {
+    pub(crate) node: Arc<Node>,
+    pub(crate) metadata: Arc<Metadata>,
+    pub(crate) objects: Arc<Objects>,
+    pub(crate) remote_blocks: Arc<RemoteBlocks>,
+    pub(crate) kept_results: Arc<KeptResults>,
+    /// What tasks here have stored for the output of their jobs.
+    pub(crate) stored: StoredOutputs,
+}
+
+impl JobFiles {
     /// Refuses a folder in which no object can be.
     pub(crate) fn check_output(&self, output: Option<&ProgramOutput>) -> Result<()> {
         match output {
@@ -86,7 +101,7 @@ impl Jobs {
                 "name a folder in a store, as in s3://bucket/counts/",
             )),
             Some(output) if is_remote_url(&output.folder) => self.remote_blocks.remote_stores(&output.folder).map(drop),
-            Some(output) if self.ports.files.is_none() => match in_folder(&output.folder, "part") {
+            Some(output) if self.node.ports.files.is_none() => match in_folder(&output.folder, "part") {
                 Ok(_) => Ok(()),
                 Err(_) => Err(Error::invalid(
                     format!("'{}' is no folder of the mesh, to which output goes where a peer runs", output.folder),
@@ -105,7 +120,7 @@ impl Jobs {
         name: String,
         body: ByteStream,
     ) -> Result<Manifest> {
-        if let Some(files) = self.ports.files.clone() {
+        if let Some(files) = self.node.ports.files.clone() {
             return self.store_file(files, job, folder, name, body).await;
         }
         let unpublished = self.objects.store_unnamed(&in_folder(&folder, &name)?, body).await?;
@@ -125,18 +140,19 @@ impl Jobs {
         let partial = PartialFiles { files: files.clone(), job, folder: folder.clone() };
         self.stored.keep(job, UnpublishedOutput::Files { _partial: partial });
         let path = name.clone();
-        let mut writer = self.blocking(move || files.create(job, &folder, &path)).await?;
+        let mut writer = self.node.blocking(move || files.create(job, &folder, &path)).await?;
         let mut bytes = 0;
         while let Some(piece) = body.try_next().await? {
             bytes += piece.len() as u64;
             writer = self
+                .node
                 .blocking(move || match writer.write_all(&piece) {
                     Ok(()) => Ok(writer),
                     Err(error) => Err(unwritable(&error)),
                 })
                 .await?;
         }
-        self.blocking(move || writer.flush().map_err(|error| unwritable(&error))).await?;
+        self.node.blocking(move || writer.flush().map_err(|error| unwritable(&error))).await?;
         let (etag, format) = (Etag(String::new()), Format::of_name(&name));
         let (md5, inline, reading) = (None, None, None);
         Ok(Manifest { bytes, etag, md5, format, modified_ms: 0, chunks: Vec::new(), inline, reading })

@@ -22,8 +22,7 @@ use shoal_types::{
     ProgramOutput, Result,
 };
 
-use crate::jobs::Jobs;
-use crate::jobs::tables::output::in_folder;
+use crate::jobs::tables::output::{JobFiles, in_folder};
 
 /// The key of the hidden object, below the folder.
 const LIST: &str = "_shoal-output";
@@ -59,7 +58,7 @@ impl Stored for Publication {
     const KIND: Kind = Kind::Publication;
 }
 
-impl Jobs {
+impl JobFiles {
     /// Gives all objects of a job's output their names, and removes what else is in the
     /// folder if it is overwritten. It can be done again, by a task that takes the place
     /// of one that died.
@@ -69,8 +68,8 @@ impl Jobs {
         output: ProgramOutput,
         objects: Vec<(String, Manifest)>,
     ) -> Result<()> {
-        if let Some(files) = self.ports.files.clone() {
-            return self.blocking(move || files.publish(job, &output.folder, output.overwrites)).await;
+        if let Some(files) = self.node.ports.files.clone() {
+            return self.node.blocking(move || files.publish(job, &output.folder, output.overwrites)).await;
         }
         let objects = objects
             .into_iter()
@@ -97,13 +96,13 @@ impl Jobs {
         let etag = self.decide(&list, &publication).await?;
         // It goes on even if the task is cancelled.
         let (told, outcome) = oneshot::channel();
-        let jobs = self.clone();
-        self.spawn("publish", async move {
-            let outcome = jobs.name_all(&list, &etag, &publication).await;
+        let job_files = self.clone();
+        self.node.spawn("publish", async move {
+            let outcome = job_files.name_all(&list, &etag, &publication).await;
             // The task may be gone.
             let _ = told.send(outcome);
         });
-        outcome.await.map_err(|_| self.not_ready("it is stopping"))?
+        outcome.await.map_err(|_| self.node.not_ready("it is stopping"))?
     }
 
     /// Gives an object its name, unless other content has it. An earlier attempt may have named it.
@@ -126,15 +125,15 @@ impl Jobs {
         name: String,
         manifest: Manifest,
     ) -> Result<()> {
-        match self.ports.files.clone() {
-            Some(files) => self.blocking(move || files.publish_one(job, &folder, &name)).await,
+        match self.node.ports.files.clone() {
+            Some(files) => self.node.blocking(move || files.publish_one(job, &folder, &name)).await,
             None => self.objects.name(&in_folder(&folder, &name)?, &self.dated_now(manifest)).await,
         }
     }
 
     /// An output's age begins with its name. Otherwise the first files of a long job would expire at once.
     pub(crate) fn dated_now(&self, manifest: Manifest) -> Manifest {
-        Manifest { modified_ms: self.ports.clock.wall_ms(), ..manifest }
+        Manifest { modified_ms: self.node.ports.clock.wall_ms(), ..manifest }
     }
 
     /// Objects by name, as those of [`Metadata::list`](shoal_objects::metadata::Metadata::list).
@@ -152,9 +151,9 @@ impl Jobs {
             loop {
                 let page = self.metadata.list_in(detail, prefix, after, limit).await?;
                 let Some(list) = self.list_among(&page.0, prefix).await else { return Ok(page) };
-                let now = self.ports.clock.now();
+                let now = self.node.ports.clock.now();
                 if now < *alone_until.get_or_insert(now + ALONE) {
-                    self.ports.clock.sleep(LOOK_EVERY).await;
+                    self.node.ports.clock.sleep(LOOK_EVERY).await;
                     continue;
                 }
                 let finished = async {

@@ -14,18 +14,18 @@ use shoal_ports::RemoteStores;
 use shoal_types::{ProgramReport, RemoteStats, Result};
 
 pub(crate) use self::output::StagedFile;
-use crate::jobs::Jobs;
+use crate::jobs::tables::output::JobFiles;
 
 /// Reaches remote files for one task or one planner, and counts its requests.
 #[derive(Clone)]
 pub(crate) struct RemoteFiles {
-    jobs: Arc<Jobs>,
+    job_files: Arc<JobFiles>,
     traffic: Arc<Mutex<RemoteStats>>,
 }
 
 impl RemoteFiles {
-    pub(crate) fn new(jobs: &Arc<Jobs>) -> Self {
-        Self { jobs: jobs.clone(), traffic: Arc::default() }
+    pub(crate) fn new(job_files: &Arc<JobFiles>) -> Self {
+        Self { job_files: job_files.clone(), traffic: Arc::default() }
     }
 
     /// The traffic so far, as counters of the group `remote`. Empty if there was none.
@@ -42,7 +42,7 @@ impl RemoteFiles {
 
     /// Counts one request, and returns the port to send it through.
     fn request(&self, url: &str) -> Result<Arc<dyn RemoteStores>> {
-        let stores = self.jobs.remote_blocks.remote_stores(url)?;
+        let stores = self.job_files.remote_blocks.remote_stores(url)?;
         self.count(RemoteStats { requests: 1, ..RemoteStats::default() });
         Ok(stores)
     }

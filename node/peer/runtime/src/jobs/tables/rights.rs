@@ -12,11 +12,11 @@ use shoal_messages::ScanDetail;
 use shoal_ports::{BoxFuture, FilePage, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{Caller, Error, JobId, Manifest, ObjectEntry, Result};
 
-use crate::jobs::Jobs;
 use crate::jobs::tables::PlannedJob;
+use crate::jobs::tables::output::JobFiles;
 use crate::keys::scratch::{caller_at, is_own_scratch};
 
-impl Jobs {
+impl JobFiles {
     /// Like [`Jobs::list`], within the caller's buckets.
     pub(crate) async fn list_for(
         &self,

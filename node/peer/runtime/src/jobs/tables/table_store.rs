@@ -9,8 +9,7 @@ use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_ports::{BoxFuture, FilePage, StoredFile, TableFile, TableSource, TableStore};
 use shoal_types::{Error, Etag, JobId, Manifest, ObjectName, Result};
 
-use crate::jobs::Jobs;
-use crate::jobs::tables::output::in_folder;
+use crate::jobs::tables::output::{JobFiles, in_folder};
 
 /// Objects listed in one page.
 const PAGE: u32 = 1_000;
@@ -21,10 +20,10 @@ const FOLDERS_PAGE: u32 = 64;
 /// How often a put-if-absent is tried while contention hides its outcome.
 const CREATE_TRIES: u32 = 8;
 
-impl Jobs {
+impl JobFiles {
     /// The store of tables: local files if this peer is a mesh of one, or else objects.
     pub(crate) fn table_store(self: &Arc<Self>) -> Option<Arc<dyn TableStore>> {
-        match &self.ports.files {
+        match &self.node.ports.files {
             Some(files) => files.table_store(),
             None => Some(Arc::new(MeshTableStore(self.clone()))),
         }
@@ -35,15 +34,15 @@ impl Jobs {
     }
 }
 
-struct MeshTableStore(Arc<Jobs>);
+struct MeshTableStore(Arc<JobFiles>);
 
 impl TableStore for MeshTableStore {
     fn list(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Vec<StoredFile>>> {
-        let (jobs, prefix, mut after) = (self.0.clone(), prefix_of(folder), after.map(str::to_owned));
+        let (job_files, prefix, mut after) = (self.0.clone(), prefix_of(folder), after.map(str::to_owned));
         async move {
             let mut files = Vec::new();
             loop {
-                let (entries, more) = jobs.metadata.list(&prefix, after.as_deref(), PAGE).await?;
+                let (entries, more) = job_files.metadata.list(&prefix, after.as_deref(), PAGE).await?;
                 after = entries.last().map(|entry| entry.name.to_string());
                 files.extend(entries.into_iter().map(|entry| stored_file(entry.name, entry.manifest)));
                 if !more || after.is_none() {
@@ -55,9 +54,9 @@ impl TableStore for MeshTableStore {
     }
 
     fn list_page(&self, folder: &str, after: Option<&str>, limit: u32) -> BoxFuture<'static, Result<Option<FilePage>>> {
-        let (jobs, prefix, after) = (self.0.clone(), prefix_of(folder), after.map(str::to_owned));
+        let (job_files, prefix, after) = (self.0.clone(), prefix_of(folder), after.map(str::to_owned));
         async move {
-            let (entries, more) = jobs.metadata.list(&prefix, after.as_deref(), limit).await?;
+            let (entries, more) = job_files.metadata.list(&prefix, after.as_deref(), limit).await?;
             let has_more = more && !entries.is_empty();
             Ok(Some((entries.into_iter().map(|entry| stored_file(entry.name, entry.manifest)).collect(), has_more)))
         }
@@ -65,22 +64,22 @@ impl TableStore for MeshTableStore {
     }
 
     fn survey(&self, folder: &str, after: Option<&str>) -> BoxFuture<'static, Result<Option<Vec<String>>>> {
-        let jobs = self.0.clone();
+        let job_files = self.0.clone();
         let folder = folder.to_owned();
         let after = after.map(str::to_owned);
         async move {
-            let names = jobs.metadata.survey_names(&folder, after.as_deref()).await?;
+            let names = job_files.metadata.survey_names(&folder, after.as_deref()).await?;
             Ok(Some(names.iter().map(ObjectName::to_string).collect()))
         }
         .boxed()
     }
 
     fn folders(&self, folder: &str) -> BoxFuture<'static, Result<Vec<String>>> {
-        let (jobs, prefix) = (self.0.clone(), prefix_of(folder));
+        let (job_files, prefix) = (self.0.clone(), prefix_of(folder));
         async move {
             let (mut folders, mut after) = (BTreeSet::new(), None::<String>);
             loop {
-                let (entries, more) = jobs.metadata.list(&prefix, after.as_deref(), FOLDERS_PAGE).await?;
+                let (entries, more) = job_files.metadata.list(&prefix, after.as_deref(), FOLDERS_PAGE).await?;
                 for entry in &entries {
                     let name = entry.name.as_str();
                     after = Some(match name.get(prefix.len()..).and_then(|rest| rest.split_once('/')) {
@@ -101,10 +100,10 @@ impl TableStore for MeshTableStore {
     }
 
     fn find(&self, name: &str) -> BoxFuture<'static, Result<Option<StoredFile>>> {
-        let (jobs, name) = (self.0.clone(), ObjectName::new(name));
+        let (job_files, name) = (self.0.clone(), ObjectName::new(name));
         async move {
             let Ok(name) = name else { return Ok(None) };
-            Ok(jobs.metadata.read(&name).await?.map(|manifest| stored_file(name, manifest)))
+            Ok(job_files.metadata.read(&name).await?.map(|manifest| stored_file(name, manifest)))
         }
         .boxed()
     }
@@ -119,40 +118,40 @@ impl TableStore for MeshTableStore {
     }
 
     fn create(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<bool>> {
-        let (jobs, name) = (self.0.clone(), name.to_owned());
+        let (job_files, name) = (self.0.clone(), name.to_owned());
         async move {
             for _ in 0..CREATE_TRIES {
-                match jobs.put_whole(&name, content.clone(), PutCondition::IfAbsent).await {
+                match job_files.put_whole(&name, content.clone(), PutCondition::IfAbsent).await {
                     Ok(()) => return Ok(true),
                     Err(error @ Error::Conflict { .. }) if error.is_in_doubt() => {}
                     Err(Error::Conflict { .. }) => return Ok(false),
                     Err(error) => return Err(error),
                 }
             }
-            Err(jobs.not_ready("too many write one name at once"))
+            Err(job_files.node.not_ready("too many write one name at once"))
         }
         .boxed()
     }
 
     fn replace(&self, name: &str, content: Bytes) -> BoxFuture<'static, Result<()>> {
-        let (jobs, name) = (self.0.clone(), name.to_owned());
-        async move { jobs.put_whole(&name, content, PutCondition::Always).await }.boxed()
+        let (job_files, name) = (self.0.clone(), name.to_owned());
+        async move { job_files.put_whole(&name, content, PutCondition::Always).await }.boxed()
     }
 
     fn copy(&self, file: &StoredFile, name: &str) -> BoxFuture<'static, Result<()>> {
-        let (jobs, name, content) = (self.0.clone(), ObjectName::new(name), file.file.manifest().cloned());
+        let (job_files, name, content) = (self.0.clone(), ObjectName::new(name), file.file.manifest().cloned());
         async move {
             let content = content.ok_or_else(|| Error::bug("a local file among the mesh's objects"))?;
-            jobs.objects.name(&name?, &content).await
+            job_files.objects.name(&name?, &content).await
         }
         .boxed()
     }
 
     fn remove(&self, file: &StoredFile) -> BoxFuture<'static, Result<()>> {
-        let (jobs, name) = (self.0.clone(), ObjectName::new(file.file.name.as_str()));
+        let (job_files, name) = (self.0.clone(), ObjectName::new(file.file.name.as_str()));
         let terms = PutCondition::IfMatch(Etag(file.etag.clone())).into();
         async move {
-            match jobs.metadata.remove(&name?, &terms, false).await {
+            match job_files.metadata.remove(&name?, &terms, false).await {
                 Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => Ok(()),
                 other => other.map(drop),
             }
@@ -161,29 +160,29 @@ impl TableStore for MeshTableStore {
     }
 
     fn purge(&self, folder: &str, is_wanted: fn(&str) -> bool) -> BoxFuture<'static, Result<()>> {
-        let (jobs, prefix) = (self.0.clone(), prefix_of(folder));
+        let (job_files, prefix) = (self.0.clone(), prefix_of(folder));
         async move {
             let (mut after, mut has_more) = (None, true);
             while has_more {
-                let (versions, more) = jobs.metadata.list_versions_and_markers(&prefix, after, PAGE).await?;
+                let (versions, more) = job_files.metadata.list_versions_and_markers(&prefix, after, PAGE).await?;
                 let names: BTreeSet<&ObjectName> = versions.iter().map(|version| &version.name).collect();
                 for name in names {
                     if name.as_str().strip_prefix(&prefix).is_some_and(is_wanted) {
-                        jobs.metadata.purge_versions(name, None).await?;
+                        job_files.metadata.purge_versions(name, None).await?;
                     }
                 }
                 after = versions.last().map(|version| version.place.clone());
                 has_more = more && after.is_some();
             }
             // Results are kept by bucket, so any name in the folder stands for all.
-            jobs.kept_results.purge_results(&ObjectName::new(format!("{prefix}file").as_str())?).await
+            job_files.kept_results.purge_results(&ObjectName::new(format!("{prefix}file").as_str())?).await
         }
         .boxed()
     }
 
     fn publish(&self, _: JobId, folder: &str, name: &str, content: Manifest) -> BoxFuture<'static, Result<()>> {
-        let (jobs, name) = (self.0.clone(), in_folder(folder, name));
-        async move { jobs.objects.name(&name?, &jobs.dated_now(content)).await }.boxed()
+        let (job_files, name) = (self.0.clone(), in_folder(folder, name));
+        async move { job_files.objects.name(&name?, &job_files.dated_now(content)).await }.boxed()
     }
 }
 

@@ -8,9 +8,9 @@ use shoal_ports::{Flow, FlowWriter};
 use shoal_types::{OutputId, Result, wire};
 
 use super::{ResultSender, TaskResult, WorkerMsg};
-use crate::jobs::Jobs;
+use crate::jobs::worker::TaskRunner;
 
-impl Jobs {
+impl TaskRunner {
     /// Tells a new coordinator how a task ends that an earlier one has started.
     pub(crate) async fn serve_await(&self, output: OutputId, epoch: u32, mut flow: Flow) -> Result<()> {
         let order = move |report| WorkerMsg::Await { output, epoch, report };
@@ -18,7 +18,7 @@ impl Jobs {
         let stop = async { flow.reader.next().await.is_ok() };
         let Some(result) = self.order_task(output, order, stop).await else { return Ok(()) };
         tell(flow.writer, result).await?;
-        self.drain(flow.reader).await;
+        self.node.drain(flow.reader).await;
         Ok(())
     }
 

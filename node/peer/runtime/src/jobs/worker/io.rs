@@ -14,13 +14,13 @@ use shoal_types::{
     ProgramOutput, ProgramReport, RemoteFile, Result, ResultKey, is_remote_url,
 };
 
-use crate::jobs::Jobs;
 use crate::jobs::tables::remote::RemoteFiles;
+use crate::jobs::worker::TaskRunner;
 use crate::jobs::worker::waiting_reads::WaitingReads;
 
 /// Reads chunks and outputs of other tasks for a running task.
 pub(crate) struct WorkerIo {
-    jobs: Arc<Jobs>,
+    runner: Arc<TaskRunner>,
     remote: RemoteFiles,
     waiting_reads: Option<Arc<WaitingReads>>,
     terms: Arc<JobTerms>,
@@ -31,9 +31,9 @@ pub(crate) struct WorkerIo {
 }
 
 impl WorkerIo {
-    pub(crate) fn new(jobs: Arc<Jobs>) -> Self {
+    pub(crate) fn new(runner: Arc<TaskRunner>) -> Self {
         let (terms, reports, surplus_bytes) = Default::default();
-        Self { remote: RemoteFiles::new(&jobs), waiting_reads: None, jobs, terms, reports, surplus_bytes }
+        Self { remote: RemoteFiles::new(&runner.files), waiting_reads: None, runner, terms, reports, surplus_bytes }
     }
 
     pub(crate) fn surplus_bytes(&self) -> u64 {
@@ -46,7 +46,7 @@ impl WorkerIo {
 
     /// Lets another task run while this one waits for a remote file.
     pub(crate) fn lending_its_slot(self) -> Self {
-        Self { waiting_reads: Some(Arc::new(WaitingReads::new(&self.jobs))), ..self }
+        Self { waiting_reads: Some(Arc::new(WaitingReads::new(&self.runner))), ..self }
     }
 
     /// What the task's programs have reported, and its requests to other stores, unless that is nothing.
@@ -59,10 +59,10 @@ impl WorkerIo {
 
 impl TaskIo for WorkerIo {
     fn read_chunk(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
-        let (jobs, surplus_bytes) = (self.jobs.clone(), self.surplus_bytes.clone());
+        let (runner, surplus_bytes) = (self.runner.clone(), self.surplus_bytes.clone());
         async move {
-            let _request = ClientRequest::begin(&jobs.node);
-            let read = jobs.chunks.scan(chunk, range).await?;
+            let _request = ClientRequest::begin(&runner.node);
+            let read = runner.chunks.scan(chunk, range).await?;
             surplus_bytes.fetch_add(read.moved_bytes.saturating_sub(read.bytes.len()) as u64, Relaxed);
             Ok((read.bytes, read.is_local))
         }
@@ -87,8 +87,8 @@ impl TaskIo for WorkerIo {
         if !self.is_local(&pin) {
             return self.fetch_several(pin.holder, vec![pin.output], bucket);
         }
-        let jobs = self.jobs.clone();
-        async move { jobs.fetch_output(pin, bucket).await }.boxed()
+        let runner = self.runner.clone();
+        async move { runner.exchange.fetch_output(pin, bucket).await }.boxed()
     }
 
     fn fetch_several(
@@ -97,12 +97,12 @@ impl TaskIo for WorkerIo {
         outputs: Vec<OutputId>,
         bucket: u32,
     ) -> BoxFuture<'static, Result<FrameStream>> {
-        let jobs = self.jobs.clone();
-        async move { jobs.fetch_input(holder, outputs, bucket).await }.boxed()
+        let runner = self.runner.clone();
+        async move { runner.exchange.fetch_input(holder, outputs, bucket).await }.boxed()
     }
 
     fn is_local(&self, pin: &InputPin) -> bool {
-        pin.holder == self.jobs.me
+        pin.holder == self.runner.node.me
     }
 
     fn store(
@@ -116,8 +116,8 @@ impl TaskIo for WorkerIo {
             let remote = self.remote.clone();
             return async move { remote.stage(job, &folder, body).await }.boxed();
         }
-        let jobs = self.jobs.clone();
-        async move { jobs.store(job, folder, name, body).await }.boxed()
+        let runner = self.runner.clone();
+        async move { runner.files.store(job, folder, name, body).await }.boxed()
     }
 
     fn publish(
@@ -126,19 +126,19 @@ impl TaskIo for WorkerIo {
         output: ProgramOutput,
         objects: Vec<(String, Manifest)>,
     ) -> BoxFuture<'static, Result<()>> {
-        let (jobs, remote) = (self.jobs.clone(), self.remote.clone());
+        let (runner, remote) = (self.runner.clone(), self.remote.clone());
         async move {
             let is_remote = is_remote_url(&output.folder);
             // The planner has checked, but a table may have been created while the job ran.
             if let Some(guard) = remote.table_store().filter(|_| output.overwrites).map(TableGuard) {
-                let is_local = !is_remote && jobs.ports.files.is_some();
+                let is_local = !is_remote && runner.node.ports.files.is_some();
                 let folder = if is_local { real_path(output.folder.as_ref()) } else { output.folder.clone() };
                 guard.check_overwrite(&folder).await?;
             }
             if is_remote {
                 remote.publish(job, output, objects).await
             } else {
-                jobs.publish(job, output, objects).await
+                runner.files.publish(job, output, objects).await
             }
         }
         .boxed()
@@ -155,8 +155,8 @@ impl TaskIo for WorkerIo {
             let remote = self.remote.clone();
             return async move { remote.publish_one(&folder, &name, manifest).await }.boxed();
         }
-        let jobs = self.jobs.clone();
-        async move { jobs.publish_one(job, folder, name, manifest).await }.boxed()
+        let runner = self.runner.clone();
+        async move { runner.files.publish_one(job, folder, name, manifest).await }.boxed()
     }
 
     fn table_store(&self) -> Option<Arc<dyn TableStore>> {
@@ -168,13 +168,13 @@ impl TaskIo for WorkerIo {
     }
 
     fn find_result(&self, key: ResultKey) -> BoxFuture<'static, Result<Option<ByteStream>>> {
-        let jobs = self.jobs.clone();
-        async move { jobs.kept_results.find_result(key).await }.boxed()
+        let runner = self.runner.clone();
+        async move { runner.kept_results.find_result(key).await }.boxed()
     }
 
     fn keep_result(&self, key: ResultKey, body: ByteStream) -> BoxFuture<'static, Result<()>> {
-        let jobs = self.jobs.clone();
-        async move { jobs.kept_results.keep_result(key, body).await }.boxed()
+        let runner = self.runner.clone();
+        async move { runner.kept_results.keep_result(key, body).await }.boxed()
     }
 
     /// The reports of a function add up: a task may ask it many times.
@@ -188,10 +188,10 @@ impl TaskIo for WorkerIo {
     }
 }
 
-impl Jobs {
+impl TaskRunner {
     /// Answers [`shoal_messages::Request::Fitness`].
     pub(crate) async fn fitness_here(self: &Arc<Self>, needs: ProgramNeeds) -> Fitness {
-        match self.ports.compute.programs() {
+        match self.node.ports.compute.programs() {
             Some(programs) => programs.fitness(needs, Arc::new(WorkerIo::new(self.clone()))).await,
             None => Fitness::Unfit(
                 Error::invalid("it runs no programs", "start it with: shoal up --allow-exec")

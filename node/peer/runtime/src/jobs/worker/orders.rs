@@ -13,8 +13,8 @@ use shoal_ports::Flow;
 use shoal_types::{OutputId, PeerId, Result};
 
 use super::{Assignment, TaskResult, WorkerMsg};
-use crate::jobs::Jobs;
 use crate::jobs::exchange::batches;
+use crate::jobs::worker::TaskRunner;
 
 /// The most reports that are sent together.
 const REPORTS_MAX: usize = 256;
@@ -38,7 +38,7 @@ impl Drop for ForeignTask<'_> {
     }
 }
 
-impl Jobs {
+impl TaskRunner {
     pub(crate) async fn serve_orders(&self, from: PeerId, header: OrdersHeader, flow: Flow) -> Result<()> {
         let (OrdersHeader { terms, job_terms, first }, Flow { mut writer, reader }) = (header, flow);
         let (job_terms, stops, (halt, halted)) = (Arc::new(job_terms), Stops::default(), oneshot::channel::<()>());

@@ -12,7 +12,7 @@ use shoal_objects::gc::holds::Hold;
 use shoal_ports::TaskIo;
 use shoal_types::{Error, Fitness, Result, Shipment};
 
-use crate::jobs::Jobs;
+use crate::jobs::worker::TaskRunner;
 use crate::jobs::worker::io::WorkerIo;
 
 /// How long a question waits for the outcome before it is answered with [`Fitness::Preparing`].
@@ -52,7 +52,7 @@ struct KeptChunks {
     _hold: Hold,
 }
 
-impl Jobs {
+impl TaskRunner {
     pub(crate) fn host_shipments(&self, host: Arc<dyn ShipmentHost>) {
         self.hosted_shipments.host.get_or_init(|| host);
     }
@@ -60,8 +60,10 @@ impl Jobs {
     /// Answers [`shoal_messages::Request::ShipmentFitness`].
     pub(crate) async fn shipment_fitness_here(self: &Arc<Self>, shipment: &Arc<Shipment>) -> Fitness {
         let Some(host) = self.hosted_shipments.host.get() else {
-            return Fitness::Unfit(match self.ports.compute.runs_programs() {
-                true if self.ports.clock.now() < self.started + HOST_WAIT => self.not_ready("it is starting"),
+            return Fitness::Unfit(match self.node.ports.compute.runs_programs() {
+                true if self.node.ports.clock.now() < self.node.started + HOST_WAIT => {
+                    self.node.not_ready("it is starting")
+                }
                 true => Error::invalid("it is embedded in another program", "add a peer with: shoal up --allow-exec"),
                 false => Error::invalid("it was started without --allow-exec", "start it with: shoal up --allow-exec"),
             });
@@ -73,10 +75,10 @@ impl Jobs {
             .entry(shipment.id.clone())
             .or_insert_with(|| self.prepare_shipment(host.clone(), shipment.clone()))
             .clone();
-        match select(preparation, self.ports.clock.sleep(ANSWER_WAIT)).await {
+        match select(preparation, self.node.ports.clock.sleep(ANSWER_WAIT)).await {
             Either::Left((Ok(Ok(())), _)) => Fitness::Ready { processes: None },
             Either::Left((Ok(Err(error)), _)) => Fitness::Unfit(error),
-            Either::Left((Err(oneshot::Canceled), _)) => Fitness::Unfit(self.not_ready("it is stopping")),
+            Either::Left((Err(oneshot::Canceled), _)) => Fitness::Unfit(self.node.not_ready("it is stopping")),
             Either::Right(_) => Fitness::Preparing,
         }
     }
@@ -88,23 +90,23 @@ impl Jobs {
     /// Starts a preparation, which goes on when its caller gives up.
     fn prepare_shipment(self: &Arc<Self>, host: Arc<dyn ShipmentHost>, shipment: Arc<Shipment>) -> Preparation {
         let (sender, receiver) = oneshot::channel();
-        let jobs = self.clone();
-        self.spawn("shipment", async move {
-            let clock = &jobs.ports.clock;
-            jobs.keep_shipment(&shipment);
-            let prepared = host.prepare(shipment.clone(), Arc::new(WorkerIo::new(jobs.clone())));
+        let runner = self.clone();
+        self.node.spawn("shipment", async move {
+            let clock = &runner.node.ports.clock;
+            runner.keep_shipment(&shipment);
+            let prepared = host.prepare(shipment.clone(), Arc::new(WorkerIo::new(runner.clone())));
             let _ = sender.send(background::catch_panic(prepared).await.and_then(|outcome| outcome));
             clock.sleep(OUTCOME_KEPT).await;
-            jobs.hosted_shipments.preparations.lock().remove(&shipment.id);
+            runner.hosted_shipments.preparations.lock().remove(&shipment.id);
             clock.sleep(CHUNKS_KEPT).await;
-            jobs.hosted_shipments.kept.lock().retain(|kept| kept.until > clock.now());
+            runner.hosted_shipments.kept.lock().retain(|kept| kept.until > clock.now());
         });
         receiver.shared()
     }
 
     /// Keeps the chunks of a shipment in the place of those of the program's previous build.
     fn keep_shipment(&self, shipment: &Shipment) {
-        let until = self.ports.clock.now() + CHUNKS_KEPT;
+        let until = self.node.ports.clock.now() + CHUNKS_KEPT;
         let latest = KeptChunks { program: shipment.program.clone(), until, _hold: self.hold_shipment(shipment) };
         let mut kept = self.hosted_shipments.kept.lock();
         kept.retain(|earlier| earlier.program != latest.program);

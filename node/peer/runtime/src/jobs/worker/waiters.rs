@@ -9,8 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use shoal_types::{Error, RequestId, Result};
 
-use crate::jobs::Jobs;
-use crate::jobs::worker::WorkerMsg;
+use crate::jobs::worker::{TaskRunner, WorkerMsg};
 
 /// The processes that may wait at one peer, for each of its slots. Each keeps its memory.
 pub const WAITERS_PER_SLOT: usize = 32;
@@ -21,7 +20,7 @@ pub(crate) struct Waiters(Mutex<BTreeMap<RequestId, Vec<i32>>>);
 
 /// Held by a job for which a process waits.
 pub(crate) struct SlotLoan {
-    jobs: Arc<Jobs>,
+    runner: Arc<TaskRunner>,
     waiter: RequestId,
     priority: i32,
 }
@@ -32,7 +31,7 @@ impl Waiters {
     }
 }
 
-impl Jobs {
+impl TaskRunner {
     pub(crate) fn check_room_to_wait(&self, waiter: RequestId) -> Result<()> {
         let (waiters, most) = (self.waiters.0.lock(), WAITERS_PER_SLOT * self.slots());
         if waiters.len() < most || waiters.contains_key(&waiter) {
@@ -45,7 +44,7 @@ impl Jobs {
     pub(crate) fn lend_slot(self: &Arc<Self>, waiter: RequestId, priority: i32) -> SlotLoan {
         self.waiters.0.lock().entry(waiter).or_default().push(priority);
         self.actor.cast(WorkerMsg::LoansChanged);
-        SlotLoan { jobs: self.clone(), waiter, priority }
+        SlotLoan { runner: self.clone(), waiter, priority }
     }
 
     /// For each lent slot, the least priority that may use it.
@@ -58,12 +57,12 @@ impl Jobs {
 
 impl Drop for SlotLoan {
     fn drop(&mut self) {
-        self.jobs.waiters.0.lock().retain(|waiter, priorities| {
+        self.runner.waiters.0.lock().retain(|waiter, priorities| {
             if let Some(at) = priorities.iter().position(|it| (*waiter, *it) == (self.waiter, self.priority)) {
                 priorities.swap_remove(at);
             }
             !priorities.is_empty()
         });
-        self.jobs.actor.cast(WorkerMsg::LoansChanged);
+        self.runner.actor.cast(WorkerMsg::LoansChanged);
     }
 }

@@ -6,20 +6,19 @@ use std::sync::{Arc, Weak};
 use futures::FutureExt;
 use parking_lot::Mutex;
 
-use crate::jobs::Jobs;
-use crate::jobs::worker::WorkerMsg;
+use crate::jobs::worker::{TaskRunner, WorkerMsg};
 
 /// The reads of one task. They share one loan, which ends with the last of them.
 pub(crate) struct WaitingReads {
-    jobs: Arc<Jobs>,
+    runner: Arc<TaskRunner>,
     loan: Mutex<Weak<ReadLoan>>,
 }
 
-struct ReadLoan(Arc<Jobs>);
+struct ReadLoan(Arc<TaskRunner>);
 
 impl WaitingReads {
-    pub(crate) fn new(jobs: &Arc<Jobs>) -> Self {
-        Self { jobs: jobs.clone(), loan: Mutex::default() }
+    pub(crate) fn new(runner: &Arc<TaskRunner>) -> Self {
+        Self { runner: runner.clone(), loan: Mutex::default() }
     }
 
     /// Awaits a read. One that the cache answers lends nothing.
@@ -35,9 +34,9 @@ impl WaitingReads {
     fn lend_slot(&self) -> Arc<ReadLoan> {
         let mut shared = self.loan.lock();
         shared.upgrade().unwrap_or_else(|| {
-            self.jobs.tasks_awaiting_reads.fetch_add(1, Relaxed);
-            self.jobs.actor.cast(WorkerMsg::LoansChanged);
-            let loan = Arc::new(ReadLoan(self.jobs.clone()));
+            self.runner.tasks_awaiting_reads.fetch_add(1, Relaxed);
+            self.runner.actor.cast(WorkerMsg::LoansChanged);
+            let loan = Arc::new(ReadLoan(self.runner.clone()));
             *shared = Arc::downgrade(&loan);
             loan
         })
@@ -51,7 +50,7 @@ impl Drop for ReadLoan {
     }
 }
 
-impl Jobs {
+impl TaskRunner {
     /// The slots that any job may use meanwhile. Each is lent only once, since every task holds what it reads ahead.
     pub(crate) fn slots_awaiting_reads(&self) -> usize {
         self.tasks_awaiting_reads.load(Relaxed).min(self.slots())

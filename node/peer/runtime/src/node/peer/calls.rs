@@ -29,6 +29,6 @@ impl Peer {
     /// Checks that the process which this handle's terms name may wait here.
     pub fn check_waiter(&self) -> Result<()> {
         let Some(waiter) = self.terms.waiter else { return Ok(()) };
-        self.caller.check_exec().and_then(|()| self.services.jobs.check_room_to_wait(waiter))
+        self.caller.check_exec().and_then(|()| self.services.jobs.runner.check_room_to_wait(waiter))
     }
 }

@@ -16,8 +16,8 @@ use shoal_types::{
 
 use super::Peer;
 use crate::jobs::answer::Answer;
-use crate::jobs::record::history_removal::RemovedJobs;
 use crate::jobs::record::session_record::SessionRecord;
+use crate::jobs::retention::history_removal::RemovedJobs;
 use crate::jobs::submission::lookup::no_such_job;
 use crate::keys::audit;
 
@@ -66,7 +66,7 @@ impl Peer {
             if let Some(output) = &job.output {
                 self.check_write("store the output of programs", &output.folder)?;
             }
-            self.services.jobs.check_output(job.output.as_ref())?;
+            self.services.jobs.files.check_output(job.output.as_ref())?;
         }
         self.require_mesh().await?;
         self.services.jobs.submit(self.caller.clone(), work, options, self.terms.clone(), files).await
@@ -80,7 +80,7 @@ impl Peer {
 
     /// Returns the place of the caller's session of this name. Without a mesh there is none.
     pub fn session_record(&self, name: &[&str]) -> Result<Option<SessionRecord>> {
-        self.services.jobs.session_record(&self.caller, name)
+        self.services.jobs.records.session_record(&self.caller, name)
     }
 
     /// Runs a query. This peer coordinates it.

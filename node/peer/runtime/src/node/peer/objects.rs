@@ -149,7 +149,7 @@ impl Peer {
         let _request = ClientRequest::begin(&self.services.node);
         let caller = caller_at(&self.caller, &prefix);
         caller.prefixes_to_list(&prefix).inspect_err(|_| self.log_refusal("list", &prefix))?;
-        self.services.jobs.list_for(&caller, detail, &prefix, after.as_deref(), limit).await
+        self.services.jobs.files.list_for(&caller, detail, &prefix, after.as_deref(), limit).await
     }
 
     /// Removes a name; returns whether it existed, or was removed by this very request.

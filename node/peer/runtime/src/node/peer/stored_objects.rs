@@ -145,7 +145,7 @@ impl Peer {
     pub async fn list_objects(&self, bucket: &BucketName, query: &ListQuery) -> Result<ListPage> {
         self.check_read(bucket.for_clients()?.as_str())?;
         let _request = ClientRequest::begin(&self.services.node);
-        self.services.jobs.list_keys(bucket, query).await
+        self.services.jobs.files.list_keys(bucket, query).await
     }
 
     /// Like [`Peer::list`], for the folder markers that it leaves out. `prefix` begins with a bucket.

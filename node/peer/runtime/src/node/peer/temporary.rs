@@ -48,14 +48,14 @@ impl Peer {
 
     /// Lets this peer run the code that others ship. It is for the hosting process, and checks no rights.
     pub fn host_shipments(&self, host: Arc<dyn ShipmentHost>) {
-        self.services.jobs.host_shipments(host);
+        self.services.jobs.runner.host_shipments(host);
     }
 
     /// Keeps chunks until a detached job has ended, whichever peers stop meanwhile.
     pub fn pin_job_inputs(&self, job: JobId, chunks: Vec<ChunkRef>) -> BoxFuture<'_, Result<()>> {
         async move {
             self.check_admin("keep the inputs of a job")?;
-            self.services.jobs.pin_chunks(job, "inputs", &chunks).await
+            self.services.jobs.records.pin_chunks(job, "inputs", &chunks).await
         }
         .boxed()
     }

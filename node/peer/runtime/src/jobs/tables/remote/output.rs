@@ -41,11 +41,12 @@ impl Drop for StagedFile {
 impl RemoteFiles {
     /// Uploads a file for `folder` under a hidden name. It is kept while the job goes on.
     pub(crate) async fn stage(&self, job: JobId, folder: &str, body: ByteStream) -> Result<Manifest> {
-        let url = below(folder, &format!("{STAGING_FOLDER}/{job}-{:016x}", self.jobs.random()));
-        let (stores, spawner) = (self.jobs.remote_blocks.remote_stores(&url)?, self.jobs.ports.spawner.clone());
+        let url = below(folder, &format!("{STAGING_FOLDER}/{job}-{:016x}", self.job_files.node.random()));
+        let (stores, spawner) =
+            (self.job_files.remote_blocks.remote_stores(&url)?, self.job_files.node.ports.spawner.clone());
         let staged = StagedFile { url: url.clone(), stores, spawner };
         let manifest = self.upload(url, body).await?;
-        self.jobs.stored.keep_staged(job, staged);
+        self.job_files.stored.keep_staged(job, staged);
         Ok(manifest)
     }
 
@@ -71,17 +72,17 @@ impl RemoteFiles {
     ) -> Result<()> {
         let (remote, (told, outcome)) = (self.clone(), oneshot::channel());
         // It goes on even if the task is cancelled.
-        self.jobs.spawn("publish", async move {
+        self.job_files.node.spawn("publish", async move {
             let _ = told.send(remote.publish_all(job, output, files).await);
         });
-        outcome.await.map_err(|_| self.jobs.not_ready("it is stopping"))?
+        outcome.await.map_err(|_| self.job_files.node.not_ready("it is stopping"))?
     }
 
     async fn publish_all(&self, job: JobId, output: ProgramOutput, files: Vec<(String, Manifest)>) -> Result<()> {
         let (folder, marker) = (below(&output.folder, ""), below(&output.folder, UNFINISHED));
         let files: BTreeMap<_, _> = files.into_iter().map(|(name, file)| (below(&folder, &name), file)).collect();
         let staging = below(&folder, &format!("{STAGING_FOLDER}/"));
-        let (ours, now_ms) = (format!("{staging}{job}-"), self.jobs.time.expiry_ms());
+        let (ours, now_ms) = (format!("{staging}{job}-"), self.job_files.node.time.expiry_ms());
         let (mut others, mut stale, mut has_marker, mut has_staged) = (Vec::new(), Vec::new(), false, false);
         for file in self.list(folder.clone()).await? {
             if file.url == marker {
@@ -99,7 +100,7 @@ impl RemoteFiles {
             return Err(occupied(other));
         }
         // A key that no URL can name cannot be deleted, and must stop the job before it has changed anything.
-        others.iter().try_for_each(|url| self.jobs.remote_blocks.remote_stores(url).map(drop))?;
+        others.iter().try_for_each(|url| self.job_files.remote_blocks.remote_stores(url).map(drop))?;
         let is_marked = has_marker || !others.is_empty() || has_staged && files.len() > 1;
         if is_marked {
             self.mark(job, &marker, output.overwrites).await?;

@@ -22,7 +22,7 @@ impl RemoteFiles {
     }
 
     async fn read_in_block(&self, file: &RemoteFile, range: Range<u64>) -> Result<(Bytes, bool)> {
-        let blocks = &self.jobs.remote_blocks;
+        let blocks = &self.job_files.remote_blocks;
         let block = file.block_id(range.start);
         let may_reach = blocks.remote_stores(&file.url).is_ok();
         for owner in blocks.peers_to_ask_for(block, may_reach) {

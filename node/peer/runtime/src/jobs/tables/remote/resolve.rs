@@ -55,8 +55,8 @@ impl RemoteFiles {
                 "check the URL; a folder stands for all files below it, and in a pattern only ** crosses folders",
             )
             .with_code(ErrorCode::UndefinedFile)),
-            count if count > self.jobs.config.bounds.table_files => Err(Error::invalid(
-                format!("'{shown}' stands for more than {} files", self.jobs.config.bounds.table_files),
+            count if count > self.job_files.node.config.bounds.table_files => Err(Error::invalid(
+                format!("'{shown}' stands for more than {} files", self.job_files.node.config.bounds.table_files),
                 "name fewer with a longer prefix",
             )),
             _ => Ok(files),

@@ -12,7 +12,7 @@ use super::RemoteFiles;
 impl RemoteFiles {
     /// The peer's store of tables, with other stores beside it.
     pub(crate) fn table_store(&self) -> Option<Arc<dyn TableStore>> {
-        Some(Arc::new(RoutingTableStore { home: self.jobs.table_store()?, remote: self.clone() }))
+        Some(Arc::new(RoutingTableStore { home: self.job_files.table_store()?, remote: self.clone() }))
     }
 }
 
@@ -85,7 +85,7 @@ impl TableStore for RoutingTableStore {
         if !is_remote_url(name) {
             return self.home.check_create(name);
         }
-        let checked = self.remote.jobs.remote_blocks.remote_stores(name).map(|stores| stores.check_create(name));
+        let checked = self.remote.job_files.remote_blocks.remote_stores(name).map(|stores| stores.check_create(name));
         async move { checked?.await }.boxed()
     }
 

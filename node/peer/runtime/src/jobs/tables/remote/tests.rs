@@ -24,7 +24,7 @@ impl Lake {
         let (config, stores) = (config(), MemoryStores::default());
         let network = Arc::new(Network::new(config.info.id, tokio::sync::mpsc::channel(8).0));
         let services = Services::new(config, Ports { compute: Arc::new(stores.clone()), ..ports(network) });
-        Self { stores, remote: RemoteFiles::new(&services.jobs) }
+        Self { stores, remote: RemoteFiles::new(&services.jobs.files) }
     }
 
     async fn names(&self, url: &str) -> Result<Vec<String>> {
@@ -59,7 +59,7 @@ impl Lake {
 
     /// Ends a job, and lets its deletions run.
     async fn release(&self, job: JobId) {
-        self.remote.jobs.stored.release(job);
+        self.remote.job_files.stored.release(job);
         tokio::task::yield_now().await;
     }
 }

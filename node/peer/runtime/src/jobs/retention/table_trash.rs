@@ -24,7 +24,7 @@ const RETRY_MS_MAX: u64 = 7 * 86_400_000;
 
 impl Jobs {
     pub(crate) async fn schedule_purge(&self, job: JobId, table: String, after_ms: u64) -> Result<()> {
-        if !self.keeps_records() {
+        if !self.records.keeps_records() {
             return Ok(());
         }
         let due_ms = self.ports.clock.wall_ms().saturating_add(after_ms);
@@ -35,7 +35,7 @@ impl Jobs {
 
     /// Goes through the reminders as often as repair goes through the chunks, while this peer is the sweeper.
     pub(crate) async fn run_table_purges(self: Arc<Self>) {
-        let Some(engine) = self.ports.compute.table_compute().filter(|_| self.keeps_records()) else { return };
+        let Some(engine) = self.ports.compute.table_compute().filter(|_| self.records.keeps_records()) else { return };
         loop {
             self.ports.clock.sleep(self.config.timing.repair_interval).await;
             if self.is_sweeper()
@@ -48,7 +48,7 @@ impl Jobs {
 
     async fn purge_due_tables(self: &Arc<Self>, engine: &dyn TableCompute) -> Result<()> {
         self.require_layout()?;
-        for reminder in self.list_system(REMINDERS).await? {
+        for reminder in self.records.list_system(REMINDERS).await? {
             let now_ms = self.time.expiry_ms();
             let Some(late_ms) = due_ms(&reminder).and_then(|due_ms| now_ms.checked_sub(due_ms)) else { continue };
             let table: BytesMut = self.objects.read(&reminder.manifest, None).try_collect().await?;
@@ -107,6 +107,6 @@ mod tests {
             jobs.purge_due_tables(&engine).await.unwrap();
         }
         assert_eq!(*engine.0.lock(), ["s3://lake/due"; 2]);
-        assert_eq!(jobs.list_system(REMINDERS).await.unwrap().len(), 1);
+        assert_eq!(jobs.records.list_system(REMINDERS).await.unwrap().len(), 1);
     }
 }

@@ -26,7 +26,7 @@ impl Jobs {
                 return Err(Error::invalid(format!("job {job} has not ended"), hint));
             }
             self.remove_record(job).await?;
-            for answer in self.list_system(&format!("{ANSWERS}{}/{job}-", key_of(job))).await? {
+            for answer in self.records.list_system(&format!("{ANSWERS}{}/{job}-", key_of(job))).await? {
                 self.metadata.remove_listed(&answer).await?;
             }
             self.disown(job);
@@ -36,7 +36,7 @@ impl Jobs {
 
     async fn remove_record(&self, job: JobId) -> Result<()> {
         for _ in 0..TRIES {
-            let found = self.read_record(job).await?.filter(|(record, _)| record.job == job);
+            let found = self.records.read_record(job).await?.filter(|(record, _)| record.job == job);
             let Some((record, etag)) = found else { return Ok(()) };
             if record.ending().is_some() && self.remove_version(record, etag).await? {
                 return Ok(());
@@ -54,7 +54,7 @@ impl Jobs {
         if record.is_remembered || is_done && is_attached_write && record.options.request_id.is_some() {
             // It must have expired for peers whose clocks are behind, too.
             let until_ms = self.ports.clock.wall_ms().saturating_sub(MOVE_AFTER_MS / 2);
-            return self.put_record(&name, &record.into_tombstone(String::new(), until_ms), condition).await;
+            return self.records.put_record(&name, &record.into_tombstone(String::new(), until_ms), condition).await;
         }
         match self.metadata.remove(&name, &condition.into(), true).await {
             Ok(_) => Ok(true),

@@ -36,9 +36,6 @@ const LARGE_MESH_PEERS: usize = 64;
 /// How long the client of an orphaned job has to come back before the job is ended.
 const CLIENT_GRACE: Duration = Duration::from_secs(30);
 
-/// Records that are listed in one page.
-const PAGE: u32 = 200;
-
 /// Records that are handled at the same time.
 const SWEPT_AT_ONCE: usize = 16;
 
@@ -50,7 +47,7 @@ impl Jobs {
         let mut tombstones_due = self.ports.clock.now() + SWEEP_EVERY;
         let mut sessions_due = tombstones_due;
         let mut results_due = tombstones_due;
-        while self.keeps_records() {
+        while self.records.keeps_records() {
             let (seen, now) = (self.members.version(), self.ports.clock.now());
             due = self.is_sweeper().then(|| due.unwrap_or(now + SETTLE));
             if due.is_some_and(|due| due <= now) {
@@ -62,11 +59,11 @@ impl Jobs {
                         SETTLE
                     }
                 };
-                if pause == SWEEP_EVERY && tombstones_due <= now && self.sweep_tombstones().await.is_ok() {
+                if pause == SWEEP_EVERY && tombstones_due <= now && self.records.sweep_tombstones().await.is_ok() {
                     tombstones_due = now + TOMBSTONES_EVERY;
                     self.sweep_packages().await;
                 }
-                if sessions_due <= now && self.sweep_sessions().await.is_ok() {
+                if sessions_due <= now && self.records.sweep_sessions().await.is_ok() {
                     sessions_due = now + SWEEP_EVERY;
                 }
                 if pause == SWEEP_EVERY && results_due <= now && self.kept_results.sweep_results().await.is_ok() {
@@ -91,18 +88,6 @@ impl Jobs {
         }
     }
 
-    /// All objects in a folder of the mesh's own bucket.
-    pub(crate) async fn list_system(&self, folder: &str) -> Result<Vec<ObjectEntry>> {
-        let (mut all, mut more) = (Vec::<ObjectEntry>::new(), self.keeps_records());
-        while more {
-            let after = all.last().map(|entry| entry.name.to_string());
-            let (page, has_more) = self.metadata.list_system(folder, after.as_deref(), PAGE).await?;
-            more = has_more && !page.is_empty();
-            all.extend(page);
-        }
-        Ok(all)
-    }
-
     pub(crate) fn is_sweeper(&self) -> bool {
         if !self.capabilities.has_engine() {
             // The peers that can revive the jobs of Rust tasks may all be guests.
@@ -125,11 +110,11 @@ impl Jobs {
     async fn sweep(self: &Arc<Self>, orphans: &mut BTreeSet<String>) -> Result<()> {
         self.require_layout()?;
         // An answer is stored after its record, so it is listed before.
-        let answers = self.list_system(ANSWERS).await?;
+        let answers = self.records.list_system(ANSWERS).await?;
         let now_ms = self.time.expiry_ms();
         let is_expired = |entry: &ObjectEntry| listed_expiry(&entry.manifest).is_some_and(|until| until <= now_ms);
         let (mut expired, mut kept): (Vec<_>, Vec<_>) =
-            self.list_system(RECORDS).await?.into_iter().partition(is_expired);
+            self.records.list_system(RECORDS).await?.into_iter().partition(is_expired);
         let keys: BTreeSet<&str> = kept.iter().filter_map(key_in).collect();
         let (inputs, answers): (Vec<_>, Vec<_>) = answers.into_iter().partition(is_pinned_inputs);
         expired.extend(answers.into_iter().filter(|answer| key_in(answer).is_none_or(|key| !keys.contains(key))));
@@ -147,7 +132,7 @@ impl Jobs {
     /// Gives an unfinished job a coordinator if it has none. Returns the version of its record
     /// if its client is waited for first.
     async fn revive(self: &Arc<Self>, entry: &ObjectEntry, orphans: &BTreeSet<String>) -> Result<Option<String>> {
-        let (record, etag) = match self.decode_record(&entry.manifest).await {
+        let (record, etag) = match self.records.decode_record(&entry.manifest).await {
             Ok(record) => (record, entry.manifest.etag.clone()),
             Err(error) => {
                 tracing::warn!(%error, record = %entry.name, "the record of a job cannot be read");
@@ -172,7 +157,9 @@ impl Jobs {
     /// Deletes a record or an answer. The record of a write may leave a tombstone first.
     async fn remove_expired(&self, entry: &ObjectEntry, now_ms: u64) -> Result<()> {
         let may_move = listed_expiry(&entry.manifest).is_some_and(|ms| ms.saturating_add(MOVE_AFTER_MS) <= now_ms);
-        if is_listed_as_remembered(&entry.manifest) && !(may_move && self.write_tombstone(entry, now_ms).await?) {
+        if is_listed_as_remembered(&entry.manifest)
+            && !(may_move && self.records.write_tombstone(entry, now_ms).await?)
+        {
             return Ok(());
         }
         self.metadata.remove_listed(entry).await

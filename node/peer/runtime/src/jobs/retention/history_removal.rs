@@ -7,9 +7,9 @@ use shoal_cluster::common::ServiceFuture;
 use shoal_objects::metadata::conditional_write::PutCondition;
 use shoal_types::{Etag, JobId, JobState, JobWork, ObjectEntry, Result};
 
+use super::sweep::key_in;
 use crate::jobs::Jobs;
 use crate::jobs::record::stored_answer::ANSWERS;
-use crate::jobs::record::sweep::key_in;
 use crate::jobs::record::tombstone::TOMBSTONES;
 use crate::jobs::record::{JobRecord, RECORDS, key_of, listed_expiry};
 
@@ -33,7 +33,7 @@ impl Jobs {
     pub(crate) fn remove_history(&self) -> ServiceFuture<'_, Result<RemovedJobs>> {
         Box::pin(async move {
             // An answer is stored after its record, so it is listed before.
-            let answers = self.list_system(ANSWERS).await?;
+            let answers = self.records.list_system(ANSWERS).await?;
             let mut outcome = self.remove_records().await?;
             let needed: BTreeSet<String> = outcome.left.iter().copied().map(key_of).collect();
             for answer in answers.iter().filter(|answer| key_in(answer).is_none_or(|key| !needed.contains(key))) {
@@ -55,11 +55,15 @@ impl Jobs {
     }
 
     async fn remove_records(&self) -> Result<RemovedJobs> {
-        let (running, ended): (Vec<_>, Vec<_>) =
-            self.list_system(RECORDS).await?.into_iter().partition(|entry| listed_expiry(&entry.manifest).is_none());
+        let (running, ended): (Vec<_>, Vec<_>) = self
+            .records
+            .list_system(RECORDS)
+            .await?
+            .into_iter()
+            .partition(|entry| listed_expiry(&entry.manifest).is_none());
         let (mut outcome, mut script_since_ms) = (RemovedJobs::default(), u64::MAX);
         for entry in &running {
-            let record = self.decode_record(&entry.manifest).await?;
+            let record = self.records.decode_record(&entry.manifest).await?;
             outcome.left.insert(record.job);
             // The next coordinator of a script reads the answers of its statements, which are detached jobs.
             if record.work().is_some_and(|work| matches!(**work, JobWork::Source { .. } | JobWork::Rust(_))) {
@@ -68,7 +72,7 @@ impl Jobs {
         }
         let now_ms = self.ports.clock.wall_ms();
         let remove = |entry: ObjectEntry| async move {
-            let record = self.decode_record(&entry.manifest).await?;
+            let record = self.records.decode_record(&entry.manifest).await?;
             let (job, was_listed) = (record.job, !record.is_expired(now_ms));
             let is_needed = record.options.is_detached && record.submitted_ms >= script_since_ms;
             let is_removed = !is_needed && self.remove_whole(record, entry.manifest.etag).await?;
@@ -92,7 +96,7 @@ impl Jobs {
             return Ok(true);
         }
         // A write's record changes once more, when its client has the answer.
-        match self.read_record(job).await? {
+        match self.records.read_record(job).await? {
             Some((record, etag)) if record.job == job && record.ending().is_some() => {
                 self.remove_version(record.without_answer(), etag).await
             }
@@ -102,8 +106,8 @@ impl Jobs {
 
     async fn strip_tombstones(&self) -> Result<()> {
         let strip = |entry: ObjectEntry| async move {
-            let tombstone = self.decode_record(&entry.manifest).await?.without_answer();
-            self.put_record(&entry.name, &tombstone, PutCondition::IfMatch(entry.manifest.etag)).await.map(drop)
+            let tombstone = self.records.decode_record(&entry.manifest).await?.without_answer();
+            self.records.put_record(&entry.name, &tombstone, PutCondition::IfMatch(entry.manifest.etag)).await.map(drop)
         };
         let mut after = None::<String>;
         loop {

@@ -42,7 +42,9 @@ struct Wheel {
 impl Jobs {
     /// Notes a use of a lock file, in the background.
     pub(crate) fn renew_packages(self: &Arc<Self>, lock: &str) {
-        if !self.keeps_records() || !lock.rsplit_once('/').is_some_and(|(folder, _)| folder.ends_with(TEMPORARY)) {
+        if !self.records.keeps_records()
+            || !lock.rsplit_once('/').is_some_and(|(folder, _)| folder.ends_with(TEMPORARY))
+        {
             return;
         }
         let (jobs, lock) = (self.clone(), lock.to_owned());
@@ -55,7 +57,7 @@ impl Jobs {
 
     /// Removes expired packages. What fails waits for the next sweep.
     pub(crate) async fn sweep_packages(self: &Arc<Self>) {
-        let Some(store) = self.table_store() else { return };
+        let Some(store) = self.files.table_store() else { return };
         if let Err(error) = sweep_folders(store.as_ref(), self.time.expiry_ms()).await {
             tracing::debug!(%error, "packages could not be swept");
         }
@@ -67,7 +69,7 @@ impl Jobs {
         if self.ports.clock.wall_ms().saturating_sub(manifest.modified_ms) >= RENEW_AFTER_MS {
             manifest.require_object(lock)?;
             let unchanged = PutCondition::IfMatch(manifest.etag.clone());
-            self.objects.name_if(&name, &self.dated_now(manifest), unchanged).await?;
+            self.objects.name_if(&name, &self.files.dated_now(manifest), unchanged).await?;
         }
         Ok(())
     }
