@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 
 #: How long anything may take before a test gives up on it, in seconds.
 PATIENCE_SECONDS = 60.0

@@ -19,7 +19,7 @@ import pytest
 
 import shoal
 from shoal._named_actors.class_attributes import changed_attribute, snapshot_attributes
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import wait
 from .test_named_actors import result

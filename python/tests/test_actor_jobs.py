@@ -14,7 +14,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import wait
 from .test_named_actors import result

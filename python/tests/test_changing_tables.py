@@ -12,7 +12,7 @@ import pytest
 from deltalake import DeltaTable
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import wait
 

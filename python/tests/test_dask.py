@@ -32,7 +32,7 @@ def check_merge(merged: pandas.DataFrame) -> None:
 
 def test_without_dask_the_error_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "dask", None)
-    monkeypatch.delitem(sys.modules, "shoal._dask_scheduler", raising=False)
+    monkeypatch.delitem(sys.modules, "shoal._integrations.dask_scheduler", raising=False)
     with pytest.raises(shoal.Error, match="pip install dask"):
         shoal.Folder().dask()
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS, LocalMesh, need, wait
 

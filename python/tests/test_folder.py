@@ -14,7 +14,7 @@ import pandas
 import pytest
 
 import shoal
-from shoal._process import engine
+from shoal._transport.process import engine
 
 from .conftest import run_python, wait
 
@@ -104,7 +104,7 @@ def test_a_process_for_another_folder_ends_once_its_answers_are_read(
 def test_the_process_and_its_files_go_with_the_program(folder: Path) -> None:
     program = run_python(
         "import shoal, os, time\n"
-        "from shoal._process import engine\n"
+        "from shoal._transport.process import engine\n"
         "shoal.sql('SELECT 1')\n"
         "found = engine(os.getcwd())\n"
         "print(found.scratch, found.process.pid, flush=True)\n"

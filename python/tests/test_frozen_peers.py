@@ -19,9 +19,10 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal import _liveness, _peers
-from shoal._login import Login
-from shoal._process import command
+from shoal._transport import liveness as _liveness
+from shoal._transport import peers as _peers
+from shoal._transport.login import Login
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS, wait
 from .secure_mesh import Peer, attempt, run, send, start_mesh

@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal._identity import identity_of
+from shoal._pickling.identity import identity_of
 
 ROWS = pa.table({"x": range(6)})
 

@@ -24,7 +24,7 @@ from pyiceberg.transforms import MonthTransform
 from pyiceberg.types import DecimalType, DoubleType, LongType, StringType
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 
 from .iceberg_tables import catalog_in, commit_file, data_files, delete_positions
 

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from shoal._identity import identity_of
+from shoal._pickling.identity import identity_of
 
 from .conftest import PATIENCE_SECONDS, run_python
 
@@ -54,7 +54,7 @@ def test_another_process_has_the_same_hash_until_an_own_module_changes(folder: P
     def identity(seed: int, eager: int, lazy: int) -> str:
         (folder / "eager_part.py").write_text(f"def f(): return {eager}")
         (folder / "lazy_part.py").write_text(f"X = {lazy}")
-        show = "import eager_part\nfrom shoal._identity import identity_of\nprint(identity_of((Model, eager_part)))"
+        show = "import eager_part\nfrom shoal._pickling.identity import identity_of\nprint(identity_of((Model, eager_part)))"
         process = run_python("# moved\n" * seed + PROGRAM + show, PYTHONHASHSEED=str(seed), PYTHONDONTWRITEBYTECODE="1")
         printed, errors = process.communicate(timeout=PATIENCE_SECONDS)
         assert process.returncode == 0, errors
@@ -68,7 +68,7 @@ def test_another_process_has_the_same_hash_until_an_own_module_changes(folder: P
 def test_ids_orders_and_unused_paths_do_not_count(folder: Path) -> None:
     program = """
 import dataclasses, eager, located
-from shoal._identity import identity_of
+from shoal._pickling.identity import identity_of
 
 class Words(set): pass
 class Rule:

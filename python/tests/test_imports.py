@@ -14,9 +14,9 @@ import cloudpickle
 import pytest
 
 import shoal
-from shoal._function import pack
-from shoal._identity import identity_of
-from shoal._packed import bytes_of
+from shoal._pickling.function import pack
+from shoal._pickling.identity import identity_of
+from shoal._pickling.packed import bytes_of
 from shoal._worker.module_table import ModuleTable
 
 from .conftest import Write, in_turn

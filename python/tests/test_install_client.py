@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS, LocalMesh
 

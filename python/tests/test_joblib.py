@@ -162,7 +162,7 @@ def test_the_initializer_runs_before_the_tasks(workers: shoal.Mesh) -> None:
 
 def test_without_joblib_the_error_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "joblib", None)
-    monkeypatch.delitem(sys.modules, "shoal._joblib", raising=False)
+    monkeypatch.delitem(sys.modules, "shoal._integrations.joblib", raising=False)
     with pytest.raises(shoal.Error, match="pip install joblib"), shoal.Folder().joblib():
         pass
 

@@ -16,7 +16,7 @@ import numpy as np
 import pytest
 
 import shoal
-from shoal import _http
+from shoal._transport import http as _http
 
 from .conftest import PATIENCE_SECONDS, wait
 from .secure_mesh import start_mesh

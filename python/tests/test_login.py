@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS, need, wait
 from .secure_mesh import Peer, attempt, run, send, start_mesh, start_peer

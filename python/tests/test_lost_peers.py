@@ -16,8 +16,8 @@ from urllib.parse import unquote
 import pytest
 
 import shoal
-from shoal._process import command
-from shoal._read_only import only_reads
+from shoal._sql.read_only import only_reads
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS, LocalMesh
 

@@ -14,8 +14,8 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal._http import Gateway
-from shoal._process import command
+from shoal._transport.http import Gateway
+from shoal._transport.process import command
 
 from .conftest import LocalMesh
 

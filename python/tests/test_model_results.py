@@ -13,7 +13,7 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal._terms import Terms
+from shoal._calls.terms import Terms
 from shoal._worker.results import table_of_result
 
 ROWS = pa.table({"n": range(6)})

@@ -18,7 +18,7 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 from shoal._worker.batches import cut
 
 from .conftest import PATIENCE_SECONDS, LocalMesh, wait

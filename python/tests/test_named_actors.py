@@ -81,10 +81,10 @@ def test_calls_share_a_connection_and_replace_one_that_has_ended(workers, name, 
         opened.extend([plain] if threading.current_thread().name.startswith("shoal-actors") else [])
         return plain
 
-    monkeypatch.setattr("shoal._idle_sockets.IDLE_SECONDS_MAX", 0)
+    monkeypatch.setattr("shoal._transport.idle_sockets.IDLE_SECONDS_MAX", 0)
     monkeypatch.setattr(socket, "create_connection", open_and_note)
     assert result(cart.add("tea")) == 1 and opened
-    monkeypatch.setattr("shoal._idle_sockets.IDLE_SECONDS_MAX", PATIENCE_SECONDS)
+    monkeypatch.setattr("shoal._transport.idle_sockets.IDLE_SECONDS_MAX", PATIENCE_SECONDS)
     before = len(opened)
     assert [result(cart.add("tea")) for _ in range(3)] == [2, 3, 4] and len(opened) == before
     opened[-1].shutdown(socket.SHUT_RDWR)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal._pinning import TRUSTED_VAR, PinningError, _guarded_packages, _refuse_namesake, pin
+from shoal._calls.pinning import TRUSTED_VAR, PinningError, _guarded_packages, _refuse_namesake, pin
 
 from .wheels import write_project, write_wheel
 

@@ -27,7 +27,7 @@ def test_an_answer_is_a_table_on_the_page(folder: Path) -> None:
 
 
 def test_a_long_query_has_a_bar_that_goes_once_rows_come(folder: Path) -> None:
-    show_at_once = "import shoal, shoal._progress\nshoal._progress.SHOWN_AFTER_SECONDS = 0.0"
+    show_at_once = "import shoal, shoal._transport.progress\nshoal._transport.progress.SHOWN_AFTER_SECONDS = 0.0"
     notebook = _run(folder, show_at_once, f"answer = shoal.sql('{SLOW}')\nanswer.rows()")
     bar, rows = notebook.cells[1].outputs
     assert bar["data"]["text/html"] == ""

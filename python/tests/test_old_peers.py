@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import shoal
-from shoal import _release
+from shoal._transport import release as _release
 
 from .test_frozen_peers import serving
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import shoal
-from shoal._pinning import PinningError, pin
+from shoal._calls.pinning import PinningError, pin
 
 from .test_packages import index, run  # noqa: F401, the fixture
 from .wheels import write_project, write_wheel

@@ -21,8 +21,8 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal._pinning import PinningError, pin, split
-from shoal._process import command
+from shoal._calls.pinning import PinningError, pin, split
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS, LocalMesh, wait
 from .secure_mesh import Peer, attempt

@@ -11,9 +11,9 @@ from unittest.mock import MagicMock, Mock
 import pyarrow as pa
 import pytest
 
-from shoal._answer import Answer
-from shoal._http import PeerLost
-from shoal._records import Batches, Records
+from shoal._sql.answer import Answer
+from shoal._transport.http import PeerLost
+from shoal._transport.records import Batches, Records
 
 TABLE = pa.table({"n": range(10_000), "text": ["same"] * 10_000})
 

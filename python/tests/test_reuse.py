@@ -18,7 +18,7 @@ import pyarrow.parquet as pq
 import pytest
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS, LocalMesh, wait
 

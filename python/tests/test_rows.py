@@ -11,7 +11,7 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal import _mapped
+from shoal._calls import mapped as _mapped
 
 #: It is cut into three tasks.
 NUMBERS = pa.table({"n": range(3_000)})

@@ -13,7 +13,7 @@ import pyarrow as pa
 import pytest
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import LocalMesh, need
 from .secure_mesh import attempt, start_mesh

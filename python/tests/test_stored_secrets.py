@@ -15,10 +15,10 @@ import cloudpickle
 import pytest
 
 import shoal
-from shoal._blobs import RecentBlobs
-from shoal._packing import pack_value
-from shoal._secrets import SecretFinder
-from shoal._stored_source import body
+from shoal._pickling.blobs import RecentBlobs
+from shoal._pickling.packing import pack_value
+from shoal._sql.secrets import SecretFinder
+from shoal._sql.stored_source import body
 
 from .conftest import Write
 

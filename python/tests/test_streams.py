@@ -25,7 +25,7 @@ import pyarrow.parquet
 import pytest
 
 import shoal
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS, LocalMesh
 

@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal._process import command
+from shoal._transport.process import command
 
 from .conftest import PATIENCE_SECONDS, need
 

@@ -23,8 +23,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ._actors.handle import Actor, ActorDied
-from ._answer import Answer
-from ._call_options import Submitter
+from ._calls.call_options import Submitter
 from ._connect import connect
 from ._error import Error
 from ._folder import Folder
@@ -35,8 +34,9 @@ from ._named_actors.context import ActorContext, this_actor
 from ._named_actors.handle import NamedActor
 from ._named_actors.outcome import JobOutcome
 from ._params import Params
-from ._streams import Appended, Stream, Tail
-from ._waiting import as_completed
+from ._sql.answer import Answer
+from ._sql.streams import Appended, Stream, Tail
+from ._transport.waiting import as_completed
 
 __all__ = [
     "Actor",

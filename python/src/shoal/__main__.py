@@ -4,7 +4,7 @@ import os
 import sys
 
 from ._error import Error
-from ._process import command
+from ._transport.process import command
 
 if __name__ == "__main__":
     try:

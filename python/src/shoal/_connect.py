@@ -13,12 +13,12 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from ._calls.packages import Packages
 from ._error import Error
 from ._folder import Folder
-from ._http import CONNECT_SECONDS_MAX, Gateway, PeerLost
-from ._login import CERTIFICATE_BYTES_MAX, Login, checked_key, stored_login, trusting_issuers, trusting_mesh
 from ._mesh import Mesh
-from ._packages import Packages
+from ._transport.http import CONNECT_SECONDS_MAX, Gateway, PeerLost
+from ._transport.login import CERTIFICATE_BYTES_MAX, Login, checked_key, stored_login, trusting_issuers, trusting_mesh
 from ._windows import NO_COMMAND_HINT, ON_WINDOWS
 from ._worker.local_token import default_data_directory
 

@@ -14,17 +14,17 @@ from typing import Any
 
 import pyarrow as pa
 
+from ._calls.packages import Packages
+from ._calls.python import Python
 from ._error import Error
-from ._files import existing_file, is_table, temporary_name, write_arrow, writer_of
-from ._frames import to_arrow
-from ._http import Gateway
 from ._listing import Job, Listing, Object, Status, job_of, status_of
-from ._packages import Packages
-from ._process import Engine, engine
-from ._python import Python
 from ._session import Session
-from ._state import ConnectionState
-from ._streams import Appended, Stream, Tail
+from ._sql.files import existing_file, is_table, temporary_name, write_arrow, writer_of
+from ._sql.frames import to_arrow
+from ._sql.state import ConnectionState
+from ._sql.streams import Appended, Stream, Tail
+from ._transport.http import Gateway
+from ._transport.process import Engine, engine
 
 
 class Folder(Session):
@@ -136,7 +136,7 @@ class Folder(Session):
         return str(path)
 
     def _store_packages(self, cache: Path, files: Sequence[str], bucket: str | None) -> str:
-        from ._pinning import keep_lasting
+        from ._calls.pinning import keep_lasting
 
         return str((cache if bucket is None else keep_lasting(cache, files)) / files[-1])
 

@@ -7,11 +7,11 @@ from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
-from ._answer import Answer
 from ._error import Error, error_of
 from ._listing import Job, job_of
-from ._records import Batches, Records
-from ._submission import PASSING, RECOVERY_SECONDS_MAX, Duration, Submission, seconds_of
+from ._sql.answer import Answer
+from ._transport.records import Batches, Records
+from ._transport.submission import PASSING, RECOVERY_SECONDS_MAX, Duration, Submission, seconds_of
 from ._verification import warn_of_findings
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, Generic, TypeVar
 
-from ._display import draw_html, draw_text
+from ._sql.display import draw_html, draw_text
 
 _Row = TypeVar("_Row", bound="_Listed")
 

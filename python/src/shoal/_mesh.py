@@ -16,10 +16,9 @@ from urllib.parse import quote
 
 import pyarrow as pa
 
+from ._calls.packages import Packages
+from ._calls.python import Python
 from ._error import Error
-from ._files import existing_file, temporary_name, write_arrow, writer_of
-from ._frames import to_arrow
-from ._http import Gateway, object_path, plain_path
 from ._listing import (
     DeadLetter,
     Job,
@@ -33,14 +32,15 @@ from ._listing import (
     status_of,
     stored_actor_of,
 )
-from ._login import Login
 from ._named_actors.handle import NamedActor
-from ._packages import Packages
-from ._peers import Peers
-from ._python import Python
 from ._session import Session
-from ._state import ConnectionState
-from ._streams import Appended, Stream, Tail, append, stream_of
+from ._sql.files import existing_file, temporary_name, write_arrow, writer_of
+from ._sql.frames import to_arrow
+from ._sql.state import ConnectionState
+from ._sql.streams import Appended, Stream, Tail, append, stream_of
+from ._transport.http import Gateway, object_path, plain_path
+from ._transport.login import Login
+from ._transport.peers import Peers
 from ._windows.path_strings import check_mesh_name, local_file_name
 
 if TYPE_CHECKING:

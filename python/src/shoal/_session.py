@@ -15,32 +15,32 @@ from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, Unpack, overload
 import pyarrow as pa
 
 from ._actors.options import UNSET
-from ._answer import Answer
-from ._backend import Backend
-from ._blobs import BlobStore
-from ._call_options import CallOptions, OptionKeywords, Submitter, submitter_of
-from ._calling import Calling, OnError
+from ._calls.call_options import CallOptions, OptionKeywords, Submitter, submitter_of
+from ._calls.calling import Calling, OnError
+from ._calls.packages import Packages, PackageStore
+from ._calls.python import Python
+from ._calls.terms import Terms
 from ._error import Error
-from ._files import is_meant_as_it_is, target_of
-from ._http import Gateway, check_name
 from ._job import JobHandle
 from ._listing import Job, Listing, Object, Status
-from ._packages import Packages, PackageStore
 from ._params import Params, encode_params
-from ._python import Python
-from ._statement import Statement
-from ._submission import DEFAULT_OPTIONS, Duration, JobOptions, Priority
-from ._tables import Mode, Target, choose_target
-from ._terms import Terms
+from ._pickling.blobs import BlobStore
+from ._sql.answer import Answer
+from ._sql.backend import Backend
+from ._sql.files import is_meant_as_it_is, target_of
+from ._sql.statement import Statement
+from ._sql.tables import Mode, Target, choose_target
+from ._transport.http import Gateway, check_name
+from ._transport.submission import DEFAULT_OPTIONS, Duration, JobOptions, Priority
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor, Future
 
     from ._actors.handle import Actor
-    from ._dask_scheduler import DaskScheduler
-    from ._mapped import Mapped
-    from ._nested import Nesting
-    from ._submit import Calls
+    from ._calls.mapped import Mapped
+    from ._calls.nested import Nesting
+    from ._calls.submit import Calls
+    from ._integrations.dask_scheduler import DaskScheduler
 
 _Result = TypeVar("_Result")
 _Registered = TypeVar("_Registered", bound=Callable[..., Any])
@@ -260,8 +260,8 @@ class Session(Backend, PackageStore):
         A function that would be stored with a password or a key of this program is refused, unless ``allow_secrets``.
         ``packages`` replace those of the connection. The other options are those of :meth:`map`.
         """
-        from ._register import clauses, heading, signature
-        from ._stored_source import body
+        from ._sql.register import clauses, heading, signature
+        from ._sql.stored_source import body
 
         head = heading(function, name, replace=replace) + signature(function, parameters, returns, style, strict)
         schema = (name or "").lower().rpartition(".")[0]
@@ -284,7 +284,7 @@ class Session(Backend, PackageStore):
 
         Give the future to calls in the value's place: each gets a copy of its own.
         """
-        from ._futures import Scattered
+        from ._calls.futures import Scattered
 
         return Scattered(value, self)
 
@@ -355,7 +355,7 @@ class Session(Backend, PackageStore):
         At most ``concurrency`` tasks run at once, each with about ``rows_per_task`` rows.
         With ``reuse``, rows that this function and ``version`` have had are not computed again.
         """
-        from ._mapped import map_over
+        from ._calls.mapped import map_over
 
         terms = Terms(None, gpus, memory, labels, concurrency, rows_per_task, reuse, version, verify=verify)
         options = JobOptions(priority=priority, timeout=timeout, speculate=speculate, terms=terms)
@@ -411,8 +411,8 @@ class Session(Backend, PackageStore):
         return max(sum(its.get("slots") or 1 for its in members if its["state"] == "alive"), 1)
 
     def _calls_with(self, options: CallOptions) -> Calls:
-        from ._kept import KeptValues
-        from ._submit import Calls
+        from ._calls.kept import KeptValues
+        from ._calls.submit import Calls
 
         key = options is _PLAIN or options.key
         with _calls_turn:

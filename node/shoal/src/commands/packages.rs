@@ -13,7 +13,7 @@ use shoal_runtime::PutCondition;
 use shoal_types::{BucketName, Error, Format, ObjectName};
 use tokio::process::Command;
 
-/// A link to `python/src/shoal/_pinning.py`.
+/// A link to `python/src/shoal/_calls/pinning.py`.
 const PINNING: &str = include_str!("../../pin-packages");
 
 /// Where wheels and their lock files are. The Python client keeps them there too.

@@ -6,11 +6,11 @@ import pickle
 import threading
 from typing import Any
 
+from .._calls.futures import Call
+from .._calls.raised import error_of_outcome
 from .._error import Error
-from .._function import Function
-from .._futures import Call
-from .._packed import Packed, bytes_of
-from .._raised import error_of_outcome
+from .._pickling.function import Function
+from .._pickling.packed import Packed, bytes_of
 from .._worker.control import CALL, MESSAGE_HEAD, Outcome
 from .._worker.outcomes import load
 from .unread_errors import UnreadError

@@ -13,13 +13,13 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
 
+from .._calls.python import Python
+from .._calls.run import _MODULE, _worker_files
+from .._calls.terms import Terms
 from .._error import Error, error_of
-from .._http import PIECE_BYTES, TICK_SECONDS, Gateway
-from .._liveness import Silence
-from .._python import Python
-from .._run import _MODULE, _worker_files
-from .._terms import Terms
-from .._waiting import ready_sockets
+from .._transport.http import PIECE_BYTES, TICK_SECONDS, Gateway
+from .._transport.liveness import Silence
+from .._transport.waiting import ready_sockets
 from .._worker.control import HEARTBEAT, MESSAGE_HEAD
 from .frames import ChunkDecoder, FrameDecoder
 

@@ -12,13 +12,13 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 
+from .._calls.futures import await_inputs
+from .._calls.raised import error_of_outcome, explained
 from .._error import Error
-from .._function import Function
-from .._futures import await_inputs
-from .._http import PIECE_BYTES, TICK_SECONDS
-from .._packed import Packed
-from .._raised import error_of_outcome, explained
-from .._waiting import STEP_SECONDS
+from .._pickling.function import Function
+from .._pickling.packed import Packed
+from .._transport.http import PIECE_BYTES, TICK_SECONDS
+from .._transport.waiting import STEP_SECONDS
 from .._worker.control import PRINTED, Outcome
 from .calls import ActorCall
 from .connection import Connection

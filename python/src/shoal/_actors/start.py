@@ -8,12 +8,12 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn, get_origin
 
+from .._calls.futures import with_inputs
+from .._calls.terms import Terms
 from .._error import Error
-from .._function import Function, pack, pack_arguments
-from .._futures import with_inputs
 from .._named_actors.handle import methods_of
-from .._packed import Packed
-from .._terms import Terms
+from .._pickling.function import Function, pack, pack_arguments
+from .._pickling.packed import Packed
 from .calls import ActorCall
 from .connection import Connection
 from .handle import Actor

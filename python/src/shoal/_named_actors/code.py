@@ -15,11 +15,11 @@ from typing import Any, NamedTuple
 
 import cloudpickle
 
-from .._blobs import RecentBlobs
 from .._error import Error
-from .._packed import bytes_of
-from .._packing import _find_unsendable, _own_modules_by_value, _Packer, own_modules_by_value
-from .._sources import Bundle, bundle_of
+from .._pickling.blobs import RecentBlobs
+from .._pickling.packed import bytes_of
+from .._pickling.packing import _find_unsendable, _own_modules_by_value, _Packer, own_modules_by_value
+from .._pickling.sources import Bundle, bundle_of
 from .._windows import ON_WINDOWS
 from .._windows.path_strings import warn_of_path_strings
 from .._worker import scope

@@ -15,12 +15,12 @@ from urllib.parse import quote
 
 from .._actors.prints import show
 from .._actors.unread_errors import UnreadError
+from .._calls.raised import with_traceback
 from .._error import Error, error_of
-from .._function import Function
-from .._http import Gateway
-from .._packed import Packed
-from .._raised import with_traceback
-from .._waiting import STEP_SECONDS, InterruptibleFuture
+from .._pickling.function import Function
+from .._pickling.packed import Packed
+from .._transport.http import Gateway
+from .._transport.waiting import STEP_SECONDS, InterruptibleFuture
 from .._windows import ON_WINDOWS
 from .._windows.path_strings import warn_of_path_strings
 from .._worker.outcomes import ATOMS, loads

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import quote
 
 from .._actors.options import check_values
-from .._calling import Calling
+from .._calls.calling import Calling
+from .._calls.packages import Packages
+from .._calls.terms import Terms
 from .._error import Error
-from .._http import Gateway
-from .._packages import Packages
-from .._terms import Terms
+from .._transport.http import Gateway
 from .code import pack, pack_class
 from .digest import digests_of
 from .handle import LIST_OUTSIDE_CLASSES, Address, NamedActor, address_of

@@ -72,9 +72,9 @@ def end_call(*, has_returned: bool) -> None:
 
 @hook
 def mesh_of_call(state: str) -> Any:
-    return importlib.import_module("shoal._nested").mesh_of_call(state)
+    return importlib.import_module("shoal._calls.nested").mesh_of_call(state)
 
 
 @hook
 def actor_of_call(*address: Any) -> Any:
-    return importlib.import_module("shoal._nested").actor_of_call(address)
+    return importlib.import_module("shoal._calls.nested").actor_of_call(address)

@@ -1,0 +1,1 @@
+"""Calls functions on the peers: options, packages, futures and outcomes."""

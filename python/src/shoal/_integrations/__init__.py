@@ -1,0 +1,1 @@
+"""Runs the work of Dask, joblib and ``concurrent.futures`` on the peers."""

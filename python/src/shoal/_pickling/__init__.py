@@ -1,0 +1,1 @@
+"""Serializes functions and values, with the program's own modules, for a peer's Python."""

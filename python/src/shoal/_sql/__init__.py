@@ -1,0 +1,1 @@
+"""Runs statements, and converts their inputs and answers."""
