@@ -13,7 +13,7 @@ use shoal_cli::local_mesh::{LocalMesh, MeshOptions};
 use shoal_cli::stdout;
 use shoal_cli::transfer::{Source, Upload, progress};
 use shoal_engine::AnswerReader;
-use shoal_gateway::view::{RunOptions, RunRequest};
+use shoal_gateway::view::RunRequest;
 use shoal_gateway::{Client, SqlUpdate};
 use shoal_host::cores;
 use shoal_runtime::PutCondition;
@@ -175,7 +175,7 @@ async fn count_on_mesh(client: &Client) -> Result<Vec<String>, Failure> {
         input: vec!["text/bench.txt".into()],
         ..RunRequest::default()
     };
-    let mut rows = client.run(&request, &RunOptions::default(), &JobOptions::default(), stream::empty()).await?;
+    let mut rows = client.run(&request, &JobOptions::default(), stream::empty()).await?;
     let (mut reader, mut printed) = (AnswerReader::new(), Vec::new());
     while let Some(update) = rows.next().await? {
         match update {

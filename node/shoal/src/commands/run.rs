@@ -17,7 +17,7 @@ use shoal_cli::submission::{JobFlags, JobRequest, Submission, SubmissionError, p
 use shoal_cli::target::{ADD_LOCAL, Target};
 use shoal_cli::units;
 use shoal_gateway::ClientError;
-use shoal_gateway::view::{JobView, RunFeed, RunOptions, RunRequest};
+use shoal_gateway::view::{JobView, RunFeed, RunRequest};
 use shoal_host::Embedded;
 use shoal_runtime::Peer;
 use shoal_types::{Error, ErrorCode, JobOptions, JobTerms, JobWork, ProgramFile, ProgramJob, ProgramOptions};
@@ -166,21 +166,21 @@ impl RunArgs {
         let commands: Vec<&str> = commands.into_iter().flatten().map(String::as_str).collect();
         let files = files::going_along(&commands, &self.file)?;
         self.terms.warn_of_unseen_files(&commands);
-        let (request, options) = self.request(&files)?;
+        let request = self.request(&files)?;
         let Some(client) = self.target.mesh_unless_local(self.local)? else {
             if let Some(name) = of_mesh.filter(|_| !matches!(self.target.mesh(ADD_LOCAL), Ok(None))) {
                 return Err(mesh_is_not_asked(&name));
             }
             JobFlags::check_local(&self.job_options())?;
             let embedded = Embedded::start().await?;
-            let outcome = interruptible(self.here(&embedded.running.peer, request, options, files), async || {}).await;
+            let outcome = interruptible(self.here(&embedded.running.peer, request, files), async || {}).await;
             // Waits until what a job has not finished is removed.
             embedded.running.peer.stop().await;
             return outcome;
         };
         let failover = Failover::new(client);
         let files = Box::new(move || files::contents(files.clone()).boxed());
-        let request = JobRequest::Run { request: Box::new(request), options, files };
+        let request = JobRequest::Run { request: Box::new(request), files };
         interruptible(self.on_mesh(&failover, request), async || failover.cancel_job().await).await
     }
 
@@ -192,23 +192,17 @@ impl RunArgs {
         JobOptions { races_programs: self.speculate, ..self.job.options(self.job_timeout) }
     }
 
-    fn request(&self, files: &[LocalFile]) -> Result<(RunRequest, RunOptions), Failure> {
+    fn request(&self, files: &[LocalFile]) -> Result<RunRequest, Failure> {
         let command = self.map.as_ref().or(self.command.as_ref()).cloned().unwrap_or_default();
         let each = self.each.as_deref().map(EachLines::read).transpose()?;
-        let mut options = RunOptions::default();
-        options.header = self.header;
-        options.keep_going = self.keep_going;
-        options.retries = self.retries;
-        options.resume = self.resume;
-        options.collect.clone_from(&self.collect);
-        options.each_latin1 = each.as_ref().is_some_and(|each| each.is_latin1);
-        let request = RunRequest {
+        Ok(RunRequest {
             map: command,
             combine: self.combine.clone(),
             reduce: self.reduce.clone(),
             reducers: self.reducers,
             feed: if self.whole_files { RunFeed::Objects } else { RunFeed::Lines },
             input: self.input.clone(),
+            each_latin1: each.as_ref().is_some_and(|each| each.is_latin1),
             each: each.map(|each| each.lines),
             files: files.iter().map(LocalFile::view).collect(),
             output: self.output.clone(),
@@ -217,9 +211,13 @@ impl RunArgs {
             timeout_s: Some(self.timeout),
             memory: Some(self.memory),
             max_output: Some(self.max_output),
+            header: self.header,
+            keep_going: self.keep_going,
+            retries: self.retries,
+            resume: self.resume,
+            collect: self.collect.clone(),
             ..RunRequest::default()
-        };
-        Ok((request, options))
+        })
     }
 
     async fn on_mesh(&self, failover: &Failover, request: JobRequest) -> Result<(), Failure> {
@@ -242,13 +240,7 @@ impl RunArgs {
         }
     }
 
-    async fn here(
-        &self,
-        peer: &Peer,
-        request: RunRequest,
-        options: RunOptions,
-        files: Vec<LocalFile>,
-    ) -> Result<(), Failure> {
+    async fn here(&self, peer: &Peer, request: RunRequest, files: Vec<LocalFile>) -> Result<(), Failure> {
         let (mut along, mut stored) = (Vec::new(), Vec::new());
         for file in files {
             let (path, is_executable) = (file.name.clone(), file.is_executable);
@@ -256,7 +248,7 @@ impl RunArgs {
             along.push(ProgramFile { path, is_executable, is_replaceable: false, content: content.content.clone() });
             stored.push(content);
         }
-        let work = JobWork::Program(Arc::new(request.job(options, along, Bytes::new())?));
+        let work = JobWork::Program(Arc::new(request.job(along, Bytes::new())?));
         let answer = peer.with_terms(self.job_terms(None).await?).submit(work, self.job_options(), stored).await?;
         let mut output = Output::default();
         let received = Source::Here(answer.updates).receive(&mut output).await;

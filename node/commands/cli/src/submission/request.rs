@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use futures::stream::BoxStream;
-use shoal_gateway::view::{RunOptions, RunRequest};
+use shoal_gateway::view::RunRequest;
 use shoal_gateway::{Client, ClientError, Rows};
 use shoal_types::{Error, JobOptions, Query};
 
@@ -22,7 +22,6 @@ pub enum JobRequest {
     Script(Query),
     Run {
         request: Box<RunRequest>,
-        options: RunOptions,
         files: Files,
     },
     /// The stored answer of a job that was submitted before.
@@ -37,7 +36,7 @@ impl JobRequest {
             Self::Sql { query, .. } => client.sql(query, job_options).await,
             Self::InSession { query, session, .. } => client.submit_in_session(query, session, job_options).await,
             Self::Script(script) => client.submit_script(script, job_options).await,
-            Self::Run { request, options, files } => client.run(request, options, job_options, files()).await,
+            Self::Run { request, files } => client.run(request, job_options, files()).await,
             Self::Result { job } => client.job_result(job).await,
         }
     }

@@ -10,7 +10,7 @@ use shoal_types::{Error, JobOptions};
 
 use super::{Client, Result, Rows};
 use crate::job_options::{with_options, with_terms};
-use crate::view::{RunOptions, RunReport, RunRequest};
+use crate::view::{RunReport, RunRequest};
 
 impl Client {
     /// Runs programs; `files` gives the bytes of the request's files, one behind the
@@ -18,11 +18,10 @@ impl Client {
     pub async fn run(
         &self,
         request: &RunRequest,
-        options: &RunOptions,
         job_options: &JobOptions,
         files: impl Stream<Item = std::result::Result<Bytes, Error>> + Send + 'static,
     ) -> Result<Rows> {
-        let mut line = options.line_with_request(request).map_err(|error| self.strange(format!("no JSON: {error}")))?;
+        let mut line = serde_json::to_vec(request).map_err(|error| self.strange(format!("no JSON: {error}")))?;
         line.push(b'\n');
         let taken = Arc::new(AtomicU64::new(0));
         let count = taken.clone();

@@ -1,5 +1,5 @@
 //! `POST /v1/run`: a job of programs. The body is a line of JSON
-//! ([`RunRequest`](crate::view::RunRequest) and [`RunOptions`]), and the bytes of the files and of the table that it names.
+//! ([`RunRequest`]), and the bytes of the files and of the table that it names.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::job_options::JobParameters;
 use crate::query::QueryString;
 use crate::reply::ErrorReply;
 use crate::routes::sql;
-use crate::view::RunOptions;
+use crate::view::RunRequest;
 
 /// The longest request without its files, in bytes: arguments may be many.
 const REQUEST_BYTES_MAX: usize = 16 << 20;
@@ -45,7 +45,7 @@ pub(crate) async fn run(
     let job_options = parameters.into_options(&headers)?;
     let mut parts = BodyReader { body: body.into_data_stream(), rest: Bytes::new() };
     let (line, stored_files) = stored_files::split_off(parts.line().await?, &peer).await?;
-    let (request, options) = RunOptions::parse_with_request(&line).map_err(|error| {
+    let request: RunRequest = serde_json::from_slice(&line).map_err(|error| {
         let hint = r#"the body begins with a line as {"map": "wc -l", "input": "b/logs/"}"#;
         Error::invalid(format!("the first line is no job: {error}"), hint)
     })?;
@@ -67,7 +67,7 @@ pub(crate) async fn run(
     files.extend(stored_files);
     let table = parts.table(request.table_bytes.unwrap_or(0)).await?;
     parts.end().await?;
-    let work = JobWork::Program(Arc::new(request.job(options, files, table)?));
+    let work = JobWork::Program(Arc::new(request.job(files, table)?));
     sql::submit(&peer, &headers, work, job_options, stored).await
 }
 

@@ -1,6 +1,8 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, ProgramFile, ProgramInput, ProgramJob, ProgramLimits, ProgramOutput, Query, Result};
+use shoal_types::{
+    Error, ProgramFile, ProgramInput, ProgramJob, ProgramLimits, ProgramOptions, ProgramOutput, Query, Result,
+};
 
 /// The first line of a `POST /v1/run`: programs, and what they run over.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +51,19 @@ pub struct RunRequest {
     /// The memory that one task of the engine may use, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task_memory: Option<u64>,
+    /// Each part of a split file begins with the file's header.
+    pub header: bool,
+    /// The job goes on after a process has failed.
+    pub keep_going: bool,
+    /// How many more times a failed process is run.
+    pub retries: u32,
+    /// Items that have their output are skipped.
+    pub resume: bool,
+    /// A folder in the working directory of each process, whose files become output.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub collect: Option<String>,
+    /// Each character in `each` stands for one byte.
+    pub each_latin1: bool,
 }
 
 /// How `map` gets its input.
@@ -92,7 +107,7 @@ impl RunRequest {
     ///
     /// # Errors
     /// [`Error::Invalid`] if parts of it do not fit together.
-    pub fn job(self, options: super::RunOptions, files: Vec<ProgramFile>, table: Bytes) -> Result<ProgramJob> {
+    pub fn job(self, files: Vec<ProgramFile>, table: Bytes) -> Result<ProgramJob> {
         let is_arrow = self.feed == RunFeed::Arrow;
         let given = [!self.input.is_empty(), self.each.is_some(), self.sql.is_some(), self.table_bytes.is_some()];
         if given.iter().filter(|is_given| **is_given).count() != 1 {
@@ -138,6 +153,14 @@ impl RunRequest {
             return Err(Error::invalid(format!("'{ending}' is no ending of a name"), "for example txt, tsv or jsonl"));
         }
         let overwrites = self.overwrite;
+        let collect = self.collect.as_deref().map(|folder| folder.trim_end_matches('/'));
+        let mut options = ProgramOptions::default();
+        options.repeats_header = self.header;
+        options.keeps_going = self.keep_going;
+        options.retries = self.retries;
+        options.resumes = self.resume;
+        options.collect = collect.map(|folder| folder.strip_prefix("./").unwrap_or(folder).to_owned());
+        options.has_byte_lines = self.each_latin1;
         Ok(ProgramJob {
             title: self.title,
             input,
@@ -153,7 +176,7 @@ impl RunRequest {
             },
             output: self.output.map(|folder| ProgramOutput { folder, overwrites, ending }),
             task_memory_bytes: self.task_memory.unwrap_or(Query::TASK_MEMORY_BYTES),
-            options: options.into(),
+            options,
         })
     }
 }
@@ -176,7 +199,7 @@ mod tests {
     use super::*;
 
     fn job(json: &str) -> Result<ProgramJob> {
-        serde_json::from_str::<RunRequest>(json).unwrap().job(Default::default(), Vec::new(), Bytes::new())
+        serde_json::from_str::<RunRequest>(json).unwrap().job(Vec::new(), Bytes::new())
     }
 
     #[test]
