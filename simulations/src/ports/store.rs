@@ -4,7 +4,7 @@ use bytes::Bytes;
 use shoal_ports::{RegisterPut, Store, StoreUsage};
 use shoal_types::{
     Ballot, ChunkId, DiskState, HashedChunk, Layout, PeerId, RegisterEntry, RegisterKey, RegisterPlace, RegisterSpan,
-    ReplicationFactor, Result,
+    ReplicationFactor, Result, SliceProof,
 };
 
 use crate::disk::chunk_at;
@@ -113,6 +113,7 @@ impl WitnessedStore {
     }
 }
 
+#[warn(clippy::missing_trait_methods)]
 impl Store for WitnessedStore {
     fn chunk_put(&self, id: ChunkId, bytes: &[u8]) -> Result<()> {
         self.store.chunk_put(id, bytes)?;
@@ -162,6 +163,21 @@ impl Store for WitnessedStore {
         let found = self.store.chunk_get(id, range)?;
         self.judge_chunk(id, range, found.as_ref());
         Ok(found)
+    }
+
+    fn chunk_slice(&self, id: ChunkId, range: (u32, u32)) -> Result<Option<(SliceProof, Bytes)>> {
+        let found = self.store.chunk_slice(id, range)?;
+        let range = found.as_ref().map_or(range, |(proof, _)| (proof.start, proof.end));
+        self.judge_chunk(id, Some(range), found.as_ref().map(|(_, slice)| slice));
+        Ok(found)
+    }
+
+    fn register_seal(&self) -> Result<()> {
+        self.store.register_seal()
+    }
+
+    fn prepare_next_start(&self) {
+        self.store.prepare_next_start();
     }
 
     fn chunk_delete(&self, id: ChunkId) -> Result<()> {

@@ -66,6 +66,7 @@ impl LocalStore {
     }
 }
 
+#[warn(clippy::missing_trait_methods)]
 impl Store for LocalStore {
     fn chunk_put(&self, id: ChunkId, bytes: &[u8]) -> Result<()> {
         self.chunks.put(id, bytes)

@@ -154,6 +154,7 @@ impl Tables {
     }
 }
 
+#[warn(clippy::missing_trait_methods)]
 impl Planning for Tables {
     fn resolve(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
         if let Some(target) = self.query.tables.get(&table) {

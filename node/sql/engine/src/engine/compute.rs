@@ -27,6 +27,7 @@ use crate::statements::{
 };
 use crate::task::TaskRunner;
 
+#[warn(clippy::missing_trait_methods)]
 impl Compute for Engine {
     fn plan(&self, query: Query, planning: Arc<dyn Planning>) -> BoxFuture<'static, Result<JobPlan>> {
         self.plan_source(QuerySource::sql(&query.sql), query.task_memory_bytes, planning)

@@ -15,6 +15,7 @@ use super::Engine;
 use crate::planner::live;
 use crate::views;
 
+#[warn(clippy::missing_trait_methods)]
 impl LiveCompute for Engine {
     fn intake(
         &self,

@@ -57,6 +57,7 @@ impl WorkerIo {
     }
 }
 
+#[warn(clippy::missing_trait_methods)]
 impl TaskIo for WorkerIo {
     fn read_chunk(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
         let (runner, surplus_bytes) = (self.runner.clone(), self.surplus_bytes.clone());
