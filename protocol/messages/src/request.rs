@@ -66,6 +66,7 @@ pub enum Request {
     /// The Merkle tree over registers that both peers accept under that layout: 256
     /// branches, or the 256 leaves of one.
     RegisterSums {
+        #[serde(with = "wire::packed")]
         layout: LayoutId,
         branch: Option<u8>,
     },
@@ -129,6 +130,7 @@ pub enum Request {
     /// The Merkle tree over chunks that the receiver holds and both peers own under that
     /// layout: 256 branches, or the 256 leaves of one. `total` is the sender's sum.
     ChunkSums {
+        #[serde(with = "wire::packed")]
         layout: LayoutId,
         branch: Option<u8>,
         total: u64,
