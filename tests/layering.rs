@@ -566,7 +566,9 @@ fn check_order(folder: &str, prefix: &str, modules: &str) {
         let level = level_of(path.split(['/', '.']).next().unwrap());
         assert!(level.is_some(), "{folder}/{path} is in no listed module");
         for used in used_in(&fs::read_to_string(&file).unwrap().replace(prefix, "crate::")) {
-            assert!(level_of(&used) <= level, "{folder}/{path} may not use '{used}'");
+            // The root of the engine re-exports items of all its layers. That of `jobs` has the shared state.
+            let is_known = level_of(&used).is_some() || prefix != "crate::";
+            assert!(is_known && level_of(&used) <= level, "{folder}/{path} may not use '{used}'");
         }
     }
 }

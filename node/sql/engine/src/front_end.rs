@@ -129,7 +129,7 @@ pub trait ParsedQuery: Send + Sync {
     }
 
     /// Returns the id under which the rows are kept for later queries. The answer then says where they are.
-    fn keeps(&self) -> Option<&crate::KeptId> {
+    fn keeps(&self) -> Option<&crate::relations::kept_rows::KeptId> {
         None
     }
 

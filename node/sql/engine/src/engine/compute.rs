@@ -106,7 +106,7 @@ impl Compute for Engine {
 
     fn is_write(&self, source: &QuerySource) -> bool {
         match source.front_end.as_str() {
-            CatalogChange::FRONT_END | crate::ForeignDefinition::FRONT_END => true,
+            CatalogChange::FRONT_END | crate::statements::ForeignDefinition::FRONT_END => true,
             // Each of its statements is a job, and settles its own write.
             ScriptJob::FRONT_END => false,
             name if SqlQuery::FRONT_ENDS.contains(&name) => may_write(source),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use shoal_ports::{Planning, SourceDescription, UntypedMessage};
 use shoal_types::{Error, QuerySource, Result, wire};
 
-use crate::StreamRequest;
+use super::stream_request::StreamRequest;
 use crate::catalog::{Catalog, EntryLookup};
 use crate::state::Planner;
 

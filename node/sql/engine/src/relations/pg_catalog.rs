@@ -1,4 +1,4 @@
-//! The rows of PostgreSQL's catalogue, made from ours with the caller's rights when a query names it.
+//! The rows of PostgreSQL's catalogue, made from the facts that the planner has gathered for a query.
 //!
 //! ```text
 //! CatalogNeeds ─▶ listing ─▶ details ─▶ CatalogFacts ─▶ rows, answers ─▶ provider

@@ -62,7 +62,7 @@ pub(super) async fn find_commit(
 ) -> Result<Option<CommitSearch>> {
     let Catalog { planner, planning, .. } = catalog;
     let (write, title) = match source.front_end.as_str() {
-        CatalogChange::FRONT_END | crate::ForeignDefinition::FRONT_END => return Ok(None),
+        CatalogChange::FRONT_END | super::ForeignDefinition::FRONT_END => return Ok(None),
         name if SqlQuery::FRONT_ENDS.contains(&name) => {
             let (text, parameters) = Parameters::decode(source)?;
             (parse_table_statement(&text, &parameters)?.as_ref().map_or(Ok(None), of_statement)?, text)

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use shoal_delta::TableMetadata;
 use shoal_sql::CATALOG;
 use shoal_sql::postgres::quote_ident;
 
 use super::{CatalogFacts, Relation, oid_of};
-use crate::catalog::CatalogTable;
 
 /// The values of a row, by their columns. The numbers of an array are separated by spaces.
 pub(super) type KeyRow = BTreeMap<&'static str, String>;
@@ -35,8 +35,8 @@ pub(crate) struct KeyPlace {
 }
 
 impl KeyPlace {
-    pub(crate) fn new(folder: &str, table: Option<&CatalogTable>, constraint: String, columns: Vec<String>) -> Self {
-        let schema = table.and_then(|it| it.snapshot.metadata.schema().ok());
+    pub(crate) fn new(folder: &str, table: Option<&TableMetadata>, constraint: String, columns: Vec<String>) -> Self {
+        let schema = table.and_then(|it| it.schema().ok());
         let position = |name: &str| schema.as_ref().and_then(|it| it.index_of(name).ok()).map_or(0, |at| at + 1);
         let columns = columns.into_iter().map(|name| (name.clone(), position(&name))).collect();
         let (schema, table) = folder.split_once('/').unwrap_or(("", folder));

@@ -18,10 +18,11 @@ impl Catalog<'_> {
                 let its_keys = table.iter().flat_map(|it| it.snapshot.metadata.keys().unwrap_or_default());
                 let is_referenced = |it: &TableKey| key.referenced_id() == Some(&it.id);
                 let constraint = its_keys.filter(is_referenced).map(|it| it.name).next().unwrap_or_default();
-                parent = Some(KeyPlace::new(&name.folder, table.as_ref(), constraint, columns));
+                let its_metadata = table.as_ref().map(|it| &it.snapshot.metadata);
+                parent = Some(KeyPlace::new(&name.folder, its_metadata, constraint, columns));
             }
             let TableKey { name, columns, kind, is_enforced, is_deferred, is_index, .. } = key;
-            let own = KeyPlace::new(folder, Some(&table), name, columns);
+            let own = KeyPlace::new(folder, Some(metadata), name, columns);
             keys.push(Key { is_primary: kind == KeyKind::Primary, is_enforced, is_deferred, is_index, own, parent });
         }
         Ok(keys)
