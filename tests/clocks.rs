@@ -40,7 +40,7 @@ fn a_member_whose_clock_says_1970_takes_part() {
 #[test]
 fn the_engine_reads_the_wall_clock_in_one_place() {
     let node = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let mut paths = vec![node.join("engine"), node.join("postgres"), node.join("spark")];
+    let mut paths = vec![node.join("sql"), node.join("servers/postgres"), node.join("spark")];
     let mut readers = Vec::new();
     while let Some(path) = paths.pop() {
         if path.is_dir() && !path.ends_with("tests") {
@@ -54,10 +54,10 @@ fn the_engine_reads_the_wall_clock_in_one_place() {
     }
     readers.sort();
     let allowed = [
-        "engine/arrow/src/wall_clock.rs",
-        "engine/database/src/replication/wire.rs",
-        "engine/src/planner/program.rs",
-        "spark/functions/src/datetime/text.rs",
+        "spark/spark-functions/src/datetime/text.rs",
+        "sql/arrow/src/wall_clock.rs",
+        "sql/database/src/replication/wire.rs",
+        "sql/engine/src/planner/program.rs",
     ];
     assert_eq!(readers, allowed, "use shoal_arrow::wall_clock");
 }

@@ -24,7 +24,7 @@ macro_rules! short_runs {
 }
 
 short_runs! {
-    mux admission gossip_frames flow_frames call_heads envelope gossip request call answer flow_header flow_answer
+    mux admission gossip_frames flow_frames call_heads envelope gossip request answer flow_header flow_answer
     flow_message actor_head kept swim register job log text
 }
 

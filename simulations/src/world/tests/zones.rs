@@ -59,6 +59,7 @@ async fn kill(mesh: &Mesh, hosts: impl IntoIterator<Item = u32>) {
 }
 
 #[test]
+#[cfg_attr(not(feature = "planted"), ignore = "planted bugs: .ci/planted runs it")]
 fn every_name_survives_a_zone_after_a_switch_that_a_member_has_missed() {
     for seed in seeds::sample(1..20) {
         mesh_in_zones("aaabbbccc", seed, async move |mesh| {
