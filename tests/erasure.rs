@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use crate::mesh::{Mesh, Peer};
+use crate::mesh::{Mesh, Peer, SHOAL, complained, feed, isolated};
 
 const MANUAL: &str = include_str!("../docs/guides/tables/erasure.md");
 
@@ -143,6 +143,11 @@ fn a_purge_names_the_table_that_has_its_history_since_a_swap() {
     );
     sql(peer, &[], &script);
     // The first purge deletes the entry that has recorded the swap.
+    let key = peer.json(&["key", "new", "team", "--bucket", "crm", "--json"]);
+    let (mut limited, purge) = (isolated(SHOAL), ["sql", "VACUUM crm.people PURGE"]);
+    limited.args(purge).env("SHOAL_PEER", &peer.gateway).env("SHOAL_KEY", key["token"].as_str().unwrap());
+    let refusal = complained(1, &purge, feed(limited, None));
+    assert!(refusal.contains("with a key for all buckets") && !refusal.contains("archive"), "{refusal}");
     for _ in 0..2 {
         assert!(peer.fails(1, &["sql", "VACUUM crm.people PURGE"]).contains("say VACUUM archive.a PURGE"));
     }

@@ -77,11 +77,7 @@ pub(super) async fn purge(request: &StatementRequest<'_>) -> Result<JobPlan> {
     let scratch = scratch_root(log.folder(), &request.catalog.planning.caller());
     request.catalog.store()?.purge(&scratch, |_| true).await?;
     check_other_histories(request, &former_names).await?;
-    // A key does not see the tables of other buckets, so a later purge must look again.
-    let has_history = former_names.iter().any(|name| matches!(name.leftover, Leftover::History(_)));
-    if !has_history || request.catalog.planning.caller().has_all_buckets() {
-        log.forget_former_names().await?;
-    }
+    log.forget_former_names().await?;
     list_files(request, &files)
 }
 
@@ -130,6 +126,16 @@ async fn check_other_histories(request: &StatementRequest<'_>, former_names: &BT
             let hint = format!("{remedy} DROP TABLE {} PURGE, which ends UNDROP for that name", name.as_sql());
             return refuse(format!("the dropped table {name}"), hint);
         }
+    }
+    if !catalog.planning.caller().has_all_buckets() {
+        return Err(Error::invalid(
+            format!(
+                "{} is purged, but it was swapped with a table that may still hold its earlier versions, and this key \
+                 cannot search all buckets for that table",
+                request.name
+            ),
+            "run the statement again with a key for all buckets",
+        ));
     }
     Ok(())
 }
