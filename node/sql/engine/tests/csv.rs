@@ -222,6 +222,8 @@ async fn a_file_that_cannot_be_read_is_told_with_the_line_and_the_remedy() {
             "quote => ''",
         ),
         (b"a,b\n1,x\n2,\"y\n3,z\n", "", "line 3: a value begins with a quote that is never closed", "quote => ''"),
+        (b"id,\"t\n1,\"abc\"\n2,x\n", "", "a quote opens in the header", "quote => ''"),
+        (b"id,\"t\n1,a\n2,x\n", "", "a quote opens in the header", "quote => ''"),
         (b"Sales 2024\nregion,n\nNord,5\nOst,6\n", "", "'Sales 2024', which looks like a title", "skip => 1"),
     ] {
         let error = refusal(&[("b/t.csv", text)], &format!("SELECT * FROM read_csv('b/t.csv'{options})")).await;

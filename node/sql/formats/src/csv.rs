@@ -28,6 +28,10 @@ pub use sniffer::{SniffError, SniffedHeader};
 pub use type_names::sql_type;
 pub use values::{ValueFormats, shorten_value, type_name};
 
+/// The remedy for a quote that is stray or never closed.
+pub const QUOTE_HINT: &str = "close it, or write a quote that belongs to the value twice; where quotes mean nothing: \
+                              read_csv('…', quote => '')";
+
 /// The CSV dialect of one file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CsvDialect {

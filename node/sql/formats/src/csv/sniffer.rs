@@ -13,7 +13,7 @@ use super::header::{Cells, FirstRecord, judge_first_record};
 use super::preamble::{first_record_offset, first_row_offset};
 use super::units::UnitLines;
 use super::values::{DecimalMark, float, holds, may_be_thousands, widen_to_hold};
-use super::{CsvDialect, CsvOptions, RecordParser, ValueFormats, shorten_value};
+use super::{CsvDialect, CsvOptions, QUOTE_HINT, RecordParser, ValueFormats, shorten_value};
 use crate::spelling::{is_date, is_number};
 
 /// A file's sniffed dialect and column names.
@@ -27,6 +27,8 @@ pub struct SniffedHeader {
     pub width: usize,
     /// Nothing but convention makes the first record the header. Other files of a table may show that it is a row.
     pub is_presumed: bool,
+    /// A stray or unclosed quote makes the header swallow rows. `doubt` is then set too.
+    pub has_broken_quote: bool,
     /// Set if this reading may drop a row or add one. A query then refuses the file.
     pub doubt: Option<SniffError>,
 }
@@ -39,6 +41,8 @@ pub struct SniffError {
 }
 
 impl SniffedHeader {
+    pub const BROKEN_QUOTE: &str = "a quote opens in the header, and no quote closes that name";
+
     /// Sniffs the file `name` by its first bytes. Fewer than [`HEAD_BYTES`] are all of it.
     pub fn of_head(name: &str, head: &[u8], told: &CsvOptions) -> Result<Self, SniffError> {
         let is_whole = head.len() < HEAD_BYTES;
@@ -89,7 +93,8 @@ impl SniffedHeader {
         dialect.is_spaced = !told.is_verbatim && is_spaced(&records, dialect.delimiter);
         if records.is_empty() {
             dialect.skipped_bytes = begin as u64;
-            return Ok(Self { dialect, names: Vec::new(), has_header: false, width: 0, is_presumed: false, doubt });
+            let (has_header, is_presumed, has_broken_quote) = Default::default();
+            return Ok(Self { dialect, names: Vec::new(), has_header, width: 0, is_presumed, has_broken_quote, doubt });
         }
         let first = match told.header {
             Some(true) => FirstRecord::Header,
@@ -99,6 +104,11 @@ impl SniffedHeader {
         let (has_header, mut width) = (first != FirstRecord::Row, records.width(0));
         let is_presumed = matches!(first, FirstRecord::PresumedHeader | FirstRecord::Ambiguous);
         let mut names = if has_header { header_names(&records) } else { vec![String::new(); common_width(&records)] };
+        let is_unclosed = records.len() == 1 && records.is_open();
+        let has_broken_quote = has_header && (is_unclosed || records.stray_quote(0).is_some());
+        if has_broken_quote {
+            doubt = Some(SniffError { what: Self::BROKEN_QUOTE.into(), hint: QUOTE_HINT.into() });
+        }
         if has_header {
             let row_width = common_width(&records);
             if told.names.len() == row_width && row_width > width || has_row_names(&records, &text[begin..], &dialect) {
@@ -127,7 +137,7 @@ impl SniffedHeader {
         }
         dialect.skipped_bytes = begin as u64;
         dialect.has_blank_rows = names.len() == 1;
-        Ok(Self { dialect, names, has_header, width, is_presumed, doubt })
+        Ok(Self { dialect, names, has_header, width, is_presumed, has_broken_quote, doubt })
     }
 }
 

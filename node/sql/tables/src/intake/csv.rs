@@ -14,6 +14,9 @@ use crate::csv::{CsvDialect, CsvOptions, RecordFit, RecordParser, STRAY_QUOTE, S
 pub(super) fn read_file<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8]) -> Result<()> {
     let Some(head) = SniffedHeader::with_header("", text, &CsvOptions::default()) else { return Ok(()) };
     let (target, (above, records)) = (rows.target, text.split_at(head.dialect.skipped_bytes as usize));
+    if head.has_broken_quote {
+        return Err(target.bad(SniffedHeader::BROKEN_QUOTE.into(), "close it, or write it twice"));
+    }
     let finder = ColumnFinder::new(target.schema.fields(), target.ignores_unknown);
     let places = finder.places(head.names.iter().map(String::as_str)).map_err(|why| {
         let line = 1 + count_lines(above.trim_ascii_end());

@@ -12,7 +12,9 @@ use super::fault::BadRecord;
 use super::rejects::{RejectCause, RejectWriter, WrittenRecords};
 use super::{BatchDecoder, RecordScan, ScanFile, encoding_hint};
 use crate::csv::values::{holds, widen_to_hold};
-use crate::csv::{CsvDialect, ParsedColumn, RecordFit, RecordParser, STRAY_QUOTE, column, shorten_value, type_name};
+use crate::csv::{
+    CsvDialect, ParsedColumn, QUOTE_HINT, RecordFit, RecordParser, STRAY_QUOTE, column, shorten_value, type_name,
+};
 use crate::spelling::{Reading, ScannedText};
 
 /// A batch ends early once its fields have this many bytes.
@@ -23,9 +25,6 @@ const FIELDS_MAX: usize = 4 << 20;
 
 /// Skipped rows are searched for in groups of this many, since each one that is found starts the search again.
 const SCREENED_ROWS: usize = 256;
-
-const QUOTE_HINT: &str = "close it, or write a quote that belongs to the value twice; where quotes mean nothing: \
-                          read_csv('…', quote => '')";
 
 /// Decodes the CSV records of one file into the table's columns.
 ///
