@@ -65,6 +65,16 @@ pub fn execution_error(error: DataFusionError, object: &str) -> Error {
     }
 }
 
+/// Names the file in an error that its content has caused. Other errors keep their type, on which retries depend.
+pub fn in_file(error: DataFusionError, name: &str) -> DataFusionError {
+    let is_damage = find_mesh_error(&error).is_none() && data_error(&error).is_some();
+    if is_damage || find_cause::<RefusedInput>(&error).is_some() {
+        external(execution_error(error, name))
+    } else {
+        error
+    }
+}
+
 /// A refusal by a reader that does not know the name of its file. [`execution_error`] adds that.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]

@@ -215,6 +215,8 @@ async fn a_damaged_number_of_string_lengths_is_refused() {
     mesh.put("b/damaged.parquet", file);
     let error = mesh.sql("FROM 'b/damaged.parquet'").await.err().unwrap();
     assert!(error.to_string().contains("lengths of a page's strings are damaged"), "{error}");
+    let error = mesh.sql("FROM 'b/*.parquet'").await.err().unwrap();
+    assert!(matches!(&error, Error::BadData { object, .. } if object == "b/damaged.parquet"), "{error:?}");
 }
 
 #[tokio::test]

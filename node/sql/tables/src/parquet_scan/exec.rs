@@ -135,7 +135,7 @@ impl ExecutionPlan for ColumnScanExec {
         let ahead = if files.iter().any(|file| reading.is_remote(file)) { REMOTE_FILES_AHEAD } else { 1 };
         let batch_rows = reading.config.batch_size.unwrap_or(context.session_config().batch_size());
         let batches = stream::iter(files.files().to_vec())
-            .map(move |file| Arc::clone(&reading).file(file, Arc::clone(&context)))
+            .map(move |file| Arc::clone(&reading).named_file(file, Arc::clone(&context)))
             .buffered(ahead)
             .try_flatten();
         let batches = match self.reading.predicate {

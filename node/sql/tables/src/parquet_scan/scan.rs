@@ -20,6 +20,7 @@ use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use parquet::file::metadata::ParquetMetaData;
 use shoal_arrow::batches::BatchStream;
+use shoal_arrow::error::{external, in_file};
 use shoal_arrow::parquet_pages::guarded_stream;
 
 use super::access::select_row_groups;
@@ -63,11 +64,18 @@ pub(super) struct ScanState {
 }
 
 impl ScanState {
-    pub(super) async fn file(
+    /// Like [`Self::file`], with the name of the file in its errors. A task may read several.
+    pub(super) async fn named_file(
         self: Arc<Self>,
         file: PartitionedFile,
         context: Arc<TaskContext>,
     ) -> DfResult<BatchStream> {
+        let name = self.store.snapshot(file.path().as_ref()).map_err(external)?.name.clone();
+        let batches = self.file(file, context).await.map_err(|error| in_file(error, &name))?;
+        Ok(batches.map(move |batch| batch.map_err(|error| in_file(error, &name))).boxed())
+    }
+
+    async fn file(self: Arc<Self>, file: PartitionedFile, context: Arc<TaskContext>) -> DfResult<BatchStream> {
         let mut reader = self.readers.create_reader(0, file.clone(), None, &ExecutionPlanMetricsSet::new())?;
         let metadata = reader.get_metadata(None).await?;
         let stored = file.path().as_ref();
