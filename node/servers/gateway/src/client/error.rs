@@ -99,6 +99,12 @@ impl ClientError {
     }
 }
 
+/// Returns the error with which the body of a request has ended, if that is why the request failed.
+pub(super) fn body_error(error: &reqwest::Error) -> Option<&Error> {
+    std::iter::successors(std::error::Error::source(error), |cause| cause.source())
+        .find_map(|cause| cause.downcast_ref())
+}
+
 /// The innermost cause: the outer layers repeat the address.
 fn root(error: &reqwest::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
@@ -113,6 +119,15 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+
+    #[tokio::test]
+    async fn the_error_of_a_body_is_found_in_that_of_its_request() {
+        let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let refusal = Error::invalid("row 1 has 3 fields", "");
+        let body = reqwest::Body::wrap_stream(futures::stream::iter([Err::<bytes::Bytes, _>(refusal.clone())]));
+        let request = reqwest::Client::new().post(format!("http://{}", server.local_addr().unwrap())).body(body);
+        assert_eq!(body_error(&request.send().await.unwrap_err()), Some(&refusal));
+    }
 
     /// Once it counted as if nobody were there: a copy that the peer went on
     /// with was told to have failed for certain, and was not asked for again.

@@ -11,6 +11,7 @@ use reqwest::{Method, Request, Response, StatusCode};
 use shoal_types::Health;
 
 use super::address::Address;
+use super::error::body_error;
 use super::known::Contact;
 use super::route::Route;
 use super::route::losses::{LOSSES_MAX, RequestKey};
@@ -178,6 +179,10 @@ impl Client {
                     return doubt.filter(|_| is_passing(response.status())).map_or(Ok(response), Err);
                 }
                 Ok(Err(error)) => {
+                    if let Some(own) = body_error(&error) {
+                        // The client has refused its own body, and the peer is well.
+                        return Err(own.clone().into());
+                    }
                     // A peer that hangs never ends a TLS handshake.
                     if error.is_connect() && error.is_timeout() {
                         self.known.contact(address, |contact| contact.is_silent = true);
