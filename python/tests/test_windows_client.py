@@ -40,7 +40,7 @@ print("signal 9" in str(mesh.submit(lambda: os.kill(os.getpid(), 9)).exception()
 
 @pytest.fixture
 def _as_on_windows(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in ("_packing", "_function"):
+    for module in ("_pickling.packing", "_pickling.function"):
         monkeypatch.setattr(f"shoal.{module}.ON_WINDOWS", True)
     # Linux cannot create a WindowsPath.
     monkeypatch.setattr("shoal._windows.pickling.WindowsPath", PureWindowsPath)
