@@ -3,6 +3,7 @@
 //! ```text
 //!   hello     8 magic | 2 version (LE) | 1 role | 32 nonce
 //!   message   1 kind  | 2 length (LE)  | body
+//!   info      32 hash | named fields
 //! ```
 
 use shoal_types::{PeerId, PeerInfo, wire};
@@ -91,11 +92,11 @@ impl Message {
             }
             Self::Welcome(proof, info) => {
                 bytes.extend_from_slice(proof);
-                bytes.extend(wire::named::encode(info).ok()?);
+                bytes.extend(encode_info(info)?);
                 1
             }
             Self::Info(info) => {
-                bytes.extend(wire::named::encode(info).ok()?);
+                bytes.extend(encode_info(info)?);
                 2
             }
             Self::Done => 3,
@@ -140,8 +141,15 @@ impl Message {
     }
 }
 
+/// The hash comes first. Without it, damage to the name of an optional field would read as a field of a later release.
+fn encode_info(info: &PeerInfo) -> Option<Vec<u8>> {
+    let fields = wire::named::encode(info).ok()?;
+    Some([blake3::hash(&fields).as_slice(), &fields].concat())
+}
+
 fn decode_info(bytes: &[u8]) -> Option<Box<PeerInfo>> {
-    wire::named::decode::<Box<PeerInfo>>(bytes).ok().filter(|info| info.fits())
+    let (_, fields) = bytes.split_first_chunk().filter(|(hash, fields)| blake3::hash(fields) == **hash)?;
+    wire::named::decode::<Box<PeerInfo>>(fields).ok().filter(|info| info.fits())
 }
 
 /// Everything that a proof binds together.
@@ -280,7 +288,7 @@ mod tests {
         }
 
         #[test]
-        fn a_message_with_a_flipped_byte_is_another_or_none(at in 0usize..40, flip in 1u8..255) {
+        fn a_message_with_a_flipped_byte_is_another_or_none(at in 0usize..BODY_BYTES_MAX, flip in 1u8..255) {
             let message = Message::Info(Box::new(info()));
             let mut bytes = message.encode().unwrap();
             let at = HEAD_BYTES + at % (bytes.len() - HEAD_BYTES);
