@@ -195,6 +195,10 @@ impl Store for WitnessedStore {
         Ok(found)
     }
 
+    fn register_get_recent(&self, key: &RegisterKey) -> Option<RegisterEntry> {
+        self.store.register_get_recent(key).inspect(|found| self.judge_register(key, Some(found)))
+    }
+
     fn register_put(&self, puts: &[RegisterPut]) -> Result<()> {
         for RegisterPut { entry, .. } in puts {
             self.judge_register(&entry.key, Some(entry));

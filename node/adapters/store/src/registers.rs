@@ -79,8 +79,22 @@ impl Registers {
         let row = key::encode(key);
         // First the promise: one that is gone when it is looked for has become an entry.
         let promised = self.journal.get(Table::Promises, &row)?;
+        self.entry_of(key, promised, self.journal.get(Table::Registers, &row)?)
+    }
+
+    /// Returns a register that was written recently, without waiting for the disk.
+    pub(crate) fn get_recent(&self, key: &RegisterKey) -> Option<RegisterEntry> {
+        let [promised, entry] = self.journal.get_fresh([Table::Promises, Table::Registers], &key::encode(key))?;
+        self.entry_of(key, promised, entry).ok()?
+    }
+
+    fn entry_of(
+        &self,
+        key: &RegisterKey,
+        promised: Option<Bytes>,
+        entry: Option<Bytes>,
+    ) -> Result<Option<RegisterEntry>> {
         let promised: Option<Ballot> = promised.map(|value| self.decode::<BallotRow, _>(key, &value)).transpose()?;
-        let entry = self.journal.get(Table::Registers, &row)?;
         let entry: Option<RegisterEntry> = entry.map(|value| self.decode::<EntryRow, _>(key, &value)).transpose()?;
         Ok(match (entry, promised) {
             (Some(entry), Some(promised)) => Some(RegisterEntry { promised: promised.max(entry.promised), ..entry }),

@@ -120,6 +120,10 @@ impl Store for LocalStore {
         self.registers.get(key)
     }
 
+    fn register_get_recent(&self, key: &RegisterKey) -> Option<RegisterEntry> {
+        self.registers.get_recent(key)
+    }
+
     fn register_put(&self, puts: &[RegisterPut]) -> Result<()> {
         self.registers.put(puts)
     }

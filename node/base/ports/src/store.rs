@@ -84,6 +84,11 @@ pub trait Store: Send + Sync {
     /// The acceptor's state of a register.
     fn register_get(&self, key: &RegisterKey) -> Result<Option<RegisterEntry>>;
 
+    /// The same, if the store has it in memory. It never blocks, and `None` says nothing about the register.
+    fn register_get_recent(&self, _: &RegisterKey) -> Option<RegisterEntry> {
+        None
+    }
+
     /// Replaces the state of these registers, all or none, in one sync.
     fn register_put(&self, puts: &[RegisterPut]) -> Result<()>;
 

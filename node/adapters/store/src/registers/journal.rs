@@ -198,6 +198,15 @@ impl Journal {
         }
     }
 
+    /// Like [`Self::get`], for rows that were written since the last checkpoint. It never waits.
+    pub(super) fn get_fresh<const N: usize>(&self, tables: [Table; N], key: &[u8]) -> Option<[Option<Bytes>; N]> {
+        self.database.trustworthy().ok()?;
+        // A checkpoint holds the lock while it begins the next log.
+        let fresh = self.fresh.try_read()?;
+        let found = tables.map(|table| fresh.find(&(table, key.to_vec())).cloned());
+        found.iter().all(Option::is_some).then(|| found.map(Option::flatten))
+    }
+
     /// Rows whose key begins with `prefix`, in the order of their keys, after `after`.
     pub(super) fn scan(
         &self,

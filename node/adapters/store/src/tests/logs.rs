@@ -57,6 +57,25 @@ fn what_is_in_the_log_only_is_there_after_a_restart() {
 }
 
 #[test]
+fn a_register_is_read_from_memory_only_while_all_of_it_is_there() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = open_with(dir.path(), 1 << 20).unwrap();
+    let (name, accepted) = (key("b/x"), entry("b/x", 1));
+    let promised = RegisterEntry { promised: Ballot { counter: 9, ..accepted.promised }, ..accepted.clone() };
+    let promise = [RegisterPut { entry: promised.clone(), accepts: false }];
+    assert_eq!(store.register_get_recent(&name), None);
+    store.register_put(&[accepted.clone().into()]).unwrap();
+    assert_eq!(store.register_get_recent(&name), Some(accepted));
+    store.register_put(&promise).unwrap();
+    assert_eq!(store.register_get_recent(&name).as_ref(), Some(&promised));
+
+    // The promise is then in memory, and the value is not.
+    store.register_seal().unwrap();
+    store.register_put(&promise).unwrap();
+    assert_eq!((store.register_get_recent(&name), store.register_get(&name).unwrap()), (None, Some(promised)));
+}
+
+#[test]
 fn an_end_that_was_torn_off_was_not_acknowledged() {
     let dir = tempfile::tempdir().unwrap();
     let whole = three(dir.path());

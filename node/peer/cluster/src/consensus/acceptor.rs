@@ -337,9 +337,14 @@ impl Consensus {
             false => self.fence.lock().admits(self.me, &key, layout),
         };
         is_in_force()?;
-        let store = self.ports.store.clone();
-        let asked = key.clone();
-        let state = self.on_disk(DiskCall::RegisterRead, move || store.register_get(&asked)).await?;
+        // Handing the read to another thread costs more than the read.
+        let state = match self.ports.store.register_get_recent(&key) {
+            Some(recent) => Some(recent),
+            None => {
+                let (store, asked) = (self.ports.store.clone(), key.clone());
+                self.on_disk(DiskCall::RegisterRead, move || store.register_get(&asked)).await?
+            }
+        };
         is_in_force()?;
         // The horizon does not matter to a read.
         Ok(Acceptor::handle(state.as_ref(), Ballot::ZERO, &key, op).0)
