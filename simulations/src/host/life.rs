@@ -163,6 +163,7 @@ impl World {
             rng: Arc::new(RngPort::new(self.random(&[2, u64::from(id.0), number]))),
             spawner: Arc::new(SpawnerPort::new(self.clone(), incarnation.clone())),
             files: None,
+            connector: Some(Arc::new(ConnectorPort { world: self.clone(), host: id, incarnation: number })),
         };
         let (capabilities, tasks) = self.install_tasks(id, number, &mut ports).unzip();
         let capabilities = capabilities.unwrap_or_else(Capabilities::stock);
@@ -205,7 +206,6 @@ impl World {
     }
 
     fn started(&self, id: HostId, number: u64, peer: Peer, mesh: Option<Mesh>) {
-        peer.use_connector(Arc::new(ConnectorPort { world: self.clone(), host: id, incarnation: number }));
         let mut state = self.state();
         if let Some(running) = &mut state.hosts[id.index()].running
             && running.incarnation.number == number

@@ -58,6 +58,7 @@ pub fn ports(transport: Arc<Network>) -> Ports {
         rng: Arc::new(Numbers::default()),
         spawner: Arc::new(Tasks::default()),
         files: None,
+        connector: None,
     }
 }
 

@@ -65,4 +65,6 @@ pub struct Ports {
     pub spawner: Arc<dyn Spawner>,
     /// Local files as tables: only where one peer is the whole mesh.
     pub files: Option<Arc<dyn LocalFiles>>,
+    /// Connects sources and sinks to brokers and web hooks. `None` where the peer has no engine.
+    pub connector: Option<Arc<dyn Connector>>,
 }

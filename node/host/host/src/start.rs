@@ -138,14 +138,26 @@ async fn start(
     let capabilities = Capabilities::stock();
     workers.iter().for_each(|workers| workers.compute().share_memory_with(compute.clone()));
     let rust = workers.as_ref().map(|workers| Arc::new(workers.compute()) as _);
-    let parts = PeerParts { network, store, compute, rust, capabilities, memory_bytes, files, info, role, join, form };
+    let parts = PeerParts {
+        network,
+        store,
+        compute,
+        rust,
+        capabilities,
+        memory_bytes,
+        files,
+        connector: Some(connector.clone()),
+        info,
+        role,
+        join,
+        form,
+    };
     let started = StartedPeer::start(parts, system).await?;
     let (peer, shares) = (started.peer.clone(), MemoryShares::of(memory_bytes));
     peer.spawn_supervised("database secrets", databases, |peer, databases| databases.follow_secrets(peer));
     if is_in_mesh {
         follow_mesh_time(&peer);
     }
-    peer.use_connector(connector.clone());
     peer.limit_remote_cache(shares.remote_files);
     peer.limit_answer_cache(shares.answers);
     if let Some(workers) = &workers {

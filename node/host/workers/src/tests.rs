@@ -141,6 +141,7 @@ async fn start_peer(
         capabilities,
         memory_bytes: MEMORY_BYTES,
         files: None,
+        connector: None,
         info: if form { info } else { info.into_guest() },
         role: RoleChange::default(),
         join,

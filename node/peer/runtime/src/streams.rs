@@ -32,7 +32,7 @@ mod view_time;
 pub(crate) mod watch;
 
 use std::ops::Deref;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::TryStreamExt;
@@ -42,7 +42,7 @@ use shoal_objects::metadata::Metadata;
 use shoal_objects::metadata::streams::{LiveChangeOutcome, Occupant};
 use shoal_objects::objects::Objects;
 use shoal_objects::objects::streams::UnlistedBlock;
-use shoal_ports::{Connector, LiveCompute, Rows};
+use shoal_ports::{LiveCompute, Rows};
 use shoal_types::{Block, Error, Format, Live, Manifest, ObjectName, Result, StopCause, ViewMode};
 
 use crate::jobs::Jobs;
@@ -74,7 +74,6 @@ pub(crate) struct Streams {
     monitored: MonitoredNames,
     /// Held while a mirror is created, so that the next one finds its slot.
     slot_choice: futures::lock::Mutex<()>,
-    connector: OnceLock<Arc<dyn Connector>>,
 }
 
 impl Streams {
@@ -92,7 +91,6 @@ impl Streams {
             registry: KeeperRegistry::default(),
             monitored: MonitoredNames::default(),
             slot_choice: Default::default(),
-            connector: OnceLock::new(),
         });
         streams.serve_statements();
         streams

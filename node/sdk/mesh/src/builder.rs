@@ -270,6 +270,7 @@ impl MeshBuilder {
             capabilities,
             memory_bytes,
             files: None,
+            connector: None,
             info: if self.is_guest { info.into_guest() } else { info },
             role: self.role,
             join: invite.map(|invite| invite.addresses.clone()).unwrap_or_default(),

@@ -287,12 +287,7 @@ fn is_in_place(found: &Live, seen: &Live) -> bool {
 }
 
 impl Streams {
-    pub(crate) fn use_connector(&self, connector: Arc<dyn Connector>) {
-        // The first stays: readers that are open use it.
-        let _ = self.connector.set(connector);
-    }
-
     fn connector(&self) -> Result<&Arc<dyn Connector>> {
-        self.connector.get().ok_or_else(|| Error::invalid("this peer has no connectors for brokers", ""))
+        self.ports.connector.as_ref().ok_or_else(|| Error::invalid("this peer has no connectors for brokers", ""))
     }
 }

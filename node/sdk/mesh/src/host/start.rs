@@ -8,7 +8,9 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use shoal_messages::Capabilities;
 use shoal_net::{NetConfig, Secret};
-use shoal_ports::{Clock, Compute, Disk, Inbound, LocalFiles, Ports, RustExecutor, Spawner, Store, Transport};
+use shoal_ports::{
+    Clock, Compute, Connector, Disk, Inbound, LocalFiles, Ports, RustExecutor, Spawner, Store, Transport,
+};
 use shoal_runtime::{Peer, PeerConfig, next_incarnation, remembered_layout, remembered_role};
 use shoal_store::{LocalDisk, LocalStore, StoreConfig};
 use shoal_types::{PeerId, PeerInfo, Result, RoleChange, SecretText, Secrets};
@@ -61,6 +63,8 @@ pub struct PeerParts {
     pub memory_bytes: u64,
     /// Local files as tables: only where the peer is alone.
     pub files: Option<Arc<dyn LocalFiles>>,
+    /// Connects sources and sinks to brokers and web hooks.
+    pub connector: Option<Arc<dyn Connector>>,
     /// What the peer says of itself. Its id and addresses are filled in.
     pub info: PeerInfo,
     /// What of its part in keeping the data is given at this start.
@@ -178,7 +182,20 @@ pub(super) fn open_local_store(disk: Arc<dyn Disk>, peer: PeerId, memory_bytes: 
 }
 
 async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts) -> Result<StartedPeer> {
-    let PeerParts { network, store, compute, rust, capabilities, memory_bytes, files, info, role, join, form } = parts;
+    let PeerParts {
+        network,
+        store,
+        compute,
+        rust,
+        capabilities,
+        memory_bytes,
+        files,
+        connector,
+        info,
+        role,
+        join,
+        form,
+    } = parts;
     let (incarnation, version) = (next_incarnation(&*store, &*clock)?, capabilities.version(&info.version));
     let configured = PeerInfo { id: network.peer(), incarnation, version, ..info };
     let mut info = remembered_role(&*store, configured, &role)?;
@@ -198,6 +215,7 @@ async fn start(parts: PeerParts, SystemPorts { spawner, clock, .. }: SystemPorts
         rng,
         spawner: spawner.clone(),
         files,
+        connector,
     };
     let mut config = PeerConfig::new(info);
     let shares = MemoryShares::of(memory_bytes);

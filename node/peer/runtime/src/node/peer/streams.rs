@@ -9,7 +9,6 @@ use futures::stream::BoxStream;
 use shoal_budget::Purpose;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_objects::metadata::conditional_write::{ConditionalWrite, PutCondition};
-use shoal_ports::Connector;
 use shoal_types::{AppendReceipt, Error, Format, Live, LiveDefinition, ObjectName, RequestId, Result};
 
 use super::Peer;
@@ -19,11 +18,6 @@ use crate::streams::tail::LogRows;
 use crate::streams::watch::LiveVersion;
 
 impl Peer {
-    /// Gives this peer's sources and sinks their way to brokers and web hooks. Only the first call counts.
-    pub fn use_connector(&self, connector: Arc<dyn Connector>) {
-        self.services.streams.use_connector(connector);
-    }
-
     /// The whole value of a live name; `None` for an object, or nothing.
     pub async fn live_value(&self, name: ObjectName) -> Result<Option<Arc<Live>>> {
         self.check_read(name.as_str())?;

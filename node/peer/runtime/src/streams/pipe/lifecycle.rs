@@ -11,7 +11,7 @@ use crate::streams::Streams;
 impl Streams {
     /// Refuses a source that the other system cannot feed. A peer that may not dial leaves that to the pipe.
     pub(in crate::streams) async fn verify_source(&self, live: &Live) -> Result<()> {
-        match source_endpoint(live).zip(self.connector.get()) {
+        match source_endpoint(live).zip(self.ports.connector.as_ref()) {
             Some((source, it)) if it.check_allowed(&source, Direction::In).is_ok() => it.verify(&source).await,
             _ => Ok(()),
         }
@@ -19,7 +19,9 @@ impl Streams {
 
     /// Removes what the other system has kept for a source that is dropped.
     pub(in crate::streams) async fn release_source(&self, name: &ObjectName, live: &Live) -> Result<()> {
-        let Some((mut source, connector)) = source_endpoint(live).zip(self.connector.get()) else { return Ok(()) };
+        let Some((mut source, connector)) = source_endpoint(live).zip(self.ports.connector.as_ref()) else {
+            return Ok(());
+        };
         let released = async {
             if let Some(slot) = slot_of(&live.definition) {
                 let others = self.existing_members(slot, &self.slot_members(slot).await?).await?;
