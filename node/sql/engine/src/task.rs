@@ -486,9 +486,11 @@ fn split_off_partitioner(root: &Arc<dyn ExecutionPlan>) -> Result<(Arc<dyn Execu
 
 /// Names the files of snapshots briefly, for error messages.
 fn names(snapshots: &[FileSnapshot]) -> String {
-    match snapshots {
+    let mut names: Vec<&str> = snapshots.iter().map(|snapshot| snapshot.name.as_str()).collect();
+    names.sort_unstable();
+    match names[..] {
         [] => "the query".into(),
-        [one] => one.name.clone(),
-        [first, .., last] => format!("one of the {} objects from {} to {}", snapshots.len(), first.name, last.name),
+        [one] => one.into(),
+        [first, .., last] => format!("one of the {} objects from {first} to {last}", names.len()),
     }
 }
