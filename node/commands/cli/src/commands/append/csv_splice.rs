@@ -11,13 +11,20 @@ impl ExistingRows {
     pub(super) fn join_csv(&self, source: &str, head: &[u8], is_stream: bool) -> Result<Splice> {
         let (name, breaks_line) = (&self.name, self.lacks_final_newline());
         let ours = match SniffedHeader::of_head(name, &self.head, &self.options) {
+            // A pipe may complete a quoted name.
+            Ok(ours) if ours.has_broken_quote && is_stream => return Ok(Splice::default()),
+            Ok(ours) if ours.has_broken_quote => {
+                let what = format!("'{name}' takes no rows: {}", SniffedHeader::BROKEN_QUOTE);
+                return Err(Error::invalid(what, format!("put it again with a correct header, {AS_IS_HINT}")));
+            }
             Ok(ours) if ours.width > 0 => ours,
             Ok(_) => return Ok(Splice { skipped: 0, breaks_line: breaks_line && !is_stream }),
             Err(_) if is_stream && breaks_line => return Ok(Splice::default()),
             Err(error) => return Err(Error::invalid(format!("'{name}' takes no rows: {}", error.what), AS_IS_HINT)),
         };
         let theirs = SniffedHeader::with_header(name, head, &self.options);
-        if let Some(theirs) = theirs.filter(|theirs| is_header(&ours, &theirs.names)) {
+        let has_broken_quote = theirs.as_ref().is_some_and(|theirs| theirs.has_broken_quote);
+        if let Some(theirs) = theirs.filter(|theirs| !has_broken_quote && is_header(&ours, &theirs.names)) {
             let skipped = theirs.dialect.skipped_bytes as usize;
             self.check_dialect(source, &ours, &theirs, head[skipped..].trim_ascii())?;
             return Ok(Splice { skipped, breaks_line });
@@ -36,10 +43,14 @@ impl ExistingRows {
                 breaks_line: ours.width > 1 && last_width == Some(ours.width) && begins_row,
             });
         }
+        let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
+        if has_broken_quote && is_header(&ours, &cells_without_quotes(&ours.dialect, line)) {
+            let what = format!("{source}: {}", SniffedHeader::BROKEN_QUOTE);
+            return Err(Error::invalid(what, format!("close or remove that quote, {AS_IS_HINT}")));
+        }
         if all.is_empty() || is_stream && ended.is_empty() {
             return Ok(Splice::default());
         }
-        let line = text.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
         if ours.dialect.delimiter == b',' && line.starts_with(b"{\"") && line.ends_with(b"}") {
             return Err(Error::invalid(format!("{source} is JSON, and '{name}' is CSV"), rewrite_hint(&ours)));
         }
@@ -53,6 +64,8 @@ impl ExistingRows {
         let is_ragged = all.fit(0, ours.names.len(), ours.dialect.pads) == RecordFit::Ragged;
         if is_ragged || looks_like_header(&ours, &cells(&all, 0), &ended) {
             let (theirs, its) = (cells(&all, 0).join(", "), self.first_cells(&ours).join(", "));
+            // An open quote makes one cell of many lines.
+            let theirs = theirs.lines().next().unwrap_or_default();
             let what = format!("{source} has other columns than '{name}': {theirs}; there they are: {its}");
             return Err(Error::invalid(what, rewrite_hint(&ours)));
         }
@@ -130,6 +143,12 @@ fn parse_all(dialect: &CsvDialect, text: &[u8]) -> (RecordParser, bool) {
 
 fn cells(records: &RecordParser, at: usize) -> Vec<String> {
     records.fields(at).map(|field| String::from_utf8_lossy(field).trim().to_owned()).collect()
+}
+
+/// Splits a line at each delimiter, as if it had no quotes.
+fn cells_without_quotes(dialect: &CsvDialect, line: &[u8]) -> Vec<String> {
+    let line: Vec<u8> = line.iter().copied().filter(|byte| Some(*byte) != dialect.quote).collect();
+    String::from_utf8_lossy(&line).split(char::from(dialect.delimiter)).map(|cell| cell.trim().to_owned()).collect()
 }
 
 /// Whether the cells are the object's column names, in any capitals.

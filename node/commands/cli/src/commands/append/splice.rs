@@ -305,6 +305,18 @@ mod tests {
     }
 
     #[test]
+    fn a_header_with_a_broken_quote_drops_no_rows() {
+        for broken in ["id,\"c\n1,x\n", "\"id,c\n1,x\n", "id,\"c\n1,x\n2,\"y\"\n3,z\n", "id,\"c\n"] {
+            for (content, is_stream) in [(broken, false), ("id,c\n0,w\n", false), ("id,c\n0,w\n", true)] {
+                let error = rows("b/x.csv", content).join("'more'", broken.as_bytes(), is_stream).unwrap_err();
+                assert!(error.to_string().contains(SniffedHeader::BROKEN_QUOTE), "{content:?} {broken:?}: {error}");
+            }
+            check(broken, broken, true, Some(broken.repeat(2).as_str()));
+        }
+        check("id,\"first", " name\"\n1,x\n", true, Some("id,\"first name\"\n1,x\n"));
+    }
+
+    #[test]
     fn a_stream_may_go_on_in_the_middle_of_a_row() {
         let whole = "id,note\n57,\"line one\nof 57, quoted\"\n58,\"a, \"\"b\"\"\"\n";
         for at in 1..whole.len() {
