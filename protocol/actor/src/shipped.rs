@@ -20,6 +20,13 @@ pub struct ShippedCode {
     pub build: String,
     /// The modification time of the submitter's executable.
     pub built_ms: u64,
+    /// The release of Shoal in the executables. Only peers of that release can run them.
+    pub release: String,
+}
+
+impl ShippedCode {
+    /// The release whose executables this peer runs.
+    pub const OWN_RELEASE: &str = env!("CARGO_PKG_VERSION");
 }
 
 /// The executables of a calling program. The host stores them durably if the actor takes that code.
@@ -40,12 +47,16 @@ pub enum CodeSource {
 impl ActorCode {
     /// Whether an actor that has the `stored` code switches to this one.
     ///
-    /// A higher version wins, and then the later build. If the times cannot decide, a calling program wins, because
-    /// its edit would otherwise be ignored. A program that does not ship needs a higher version to take an actor back.
+    /// A higher version wins, then the build of this peer's release, and then the later build. If the times cannot
+    /// decide, a calling program wins, because its edit would otherwise be ignored. A program that does not ship needs
+    /// a higher version to take an actor back.
     pub fn supersedes(&self, stored: &Self, source: CodeSource, now_ms: u64) -> bool {
         let is_program = source == CodeSource::Program;
         match (self, stored) {
             (Self::Shipped(new), Self::Shipped(old)) if new.version != old.version => new.version > old.version,
+            (Self::Shipped(new), Self::Shipped(old)) if new.release != old.release => {
+                new.release == ShippedCode::OWN_RELEASE
+            }
             (Self::Shipped(new), Self::Shipped(old)) => {
                 let is_in_future = |code: &ShippedCode| code.built_ms > now_ms.saturating_add(CLOCK_LEAD_MS_MAX);
                 let is_ordered = new.built_ms != old.built_ms && !is_in_future(new) && !is_in_future(old);
@@ -96,7 +107,12 @@ mod tests {
     use super::*;
 
     fn shipped(version: u32, build: &str, built_ms: u64) -> ActorCode {
-        ActorCode::Shipped(Box::new(ShippedCode { version, record: build.into(), build: build.into(), built_ms }))
+        of_release(ShippedCode::OWN_RELEASE, version, build, built_ms)
+    }
+
+    fn of_release(release: &str, version: u32, build: &str, built_ms: u64) -> ActorCode {
+        let (record, build, release) = (build.into(), build.into(), release.into());
+        ActorCode::Shipped(Box::new(ShippedCode { version, record, build, built_ms, release }))
     }
 
     #[test]
@@ -112,6 +128,9 @@ mod tests {
             (shipped(1, "b", 0), shipped(1, "a", 0), [true, false]),
             (shipped(1, "b", 2), shipped(1, "a", u64::MAX), [true, false]),
             (shipped(1, "a", u64::MAX), shipped(1, "b", 2), [true, false]),
+            (shipped(1, "a", 1), of_release("0.6.0", 1, "b", 2), [true, true]),
+            (of_release("0.6.0", 1, "b", 2), shipped(1, "a", 1), [false, false]),
+            (shipped(1, "b", 2), of_release("0.6.0", 2, "a", 1), [false, false]),
             (shipped(1, "a", 1), in_process(1), [true, true]),
             (shipped(1, "a", 1), in_process(2), [false, false]),
             (in_process(1), shipped(1, "a", 1), [false, false]),

@@ -80,7 +80,14 @@ enum ActorCode {
         record: String,
         build: String,
         built_ms: u64,
+        #[serde(skip_deserializing, default = "first_shipping_release")]
+        release: String,
     },
+}
+
+/// No other release has stored shipped actors in this format.
+fn first_shipping_release() -> String {
+    "0.6.0".into()
 }
 
 #[derive(Serialize, Deserialize)]

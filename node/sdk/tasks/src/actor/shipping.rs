@@ -70,7 +70,8 @@ fn encode_offer(shipment: &Shipment) -> Result<(ActorCode, Arc<ShippedFiles>)> {
     let description = serde_json::to_vec(shipment).map_err(|error| Error::bug(error.to_string()))?;
     let mut record = ChunkId::of(&description).to_string();
     record.truncate(RECORD_ID_DIGITS);
-    let code = ShippedCode { version: 0, record, build: shipment.id.clone(), built_ms: shipment.built_ms };
+    let (build, release) = (shipment.id.clone(), ShippedCode::OWN_RELEASE.into());
+    let code = ShippedCode { version: 0, record, build, built_ms: shipment.built_ms, release };
     let files = ShippedFiles { description: description.into(), chunks: shipment.chunks().cloned().collect() };
     Ok((ActorCode::Shipped(Box::new(code)), Arc::new(files)))
 }
