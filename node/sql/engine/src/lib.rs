@@ -83,7 +83,7 @@ pub use shoal_database::{
     DatabaseAccess, DatabaseRoute, DatabaseUrl, DatabaseWrite, IfTableExists, PostgresSources, seal_password,
 };
 pub use shoal_delta::{BatchLimit, DeltaPosition, DeltaSlice, RemovalPolicy};
-pub use shoal_exec::programs::{Pipe, PipeMode};
+pub use shoal_exec::programs::{Pipe, PipeMode, PythonWorker};
 pub use shoal_optimizer::with_typing_barriers;
 pub use shoal_sql::{
     Copied, Export, NamedQueries, NamingOutcome, ScriptStatement, TableCopy, TableVersion, TableWrite, is_database_url,

@@ -17,9 +17,10 @@ import pickle
 import re
 import sys
 import time
-import traceback
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, BinaryIO, NoReturn
+
+from shoal_worker_loop import exit_with, serve, user_traceback
 
 #: The end of a traceback that an error keeps.
 ERROR_BYTES_MAX = 6000
@@ -28,8 +29,7 @@ BATCH_ROWS_MAX = 8192
 
 def fail(message: str) -> NoReturn:
     message = message.encode(errors="replace")[-ERROR_BYTES_MAX:].decode(errors="ignore")
-    os.write(2, f"\n[PYTHON_EXCEPTION] {message}\n".encode())
-    os._exit(1)
+    exit_with(f"{message}\n".encode())
 
 
 try:
@@ -459,21 +459,9 @@ def answer(request: dict[str, Any], source: BinaryIO, sink: BinaryIO) -> None:
     # What is left unread would be taken for the next request.
     for _ in batches:
         pass
-    send(b"\xff\xff\xff\xff\0\0\0\0")
 
 
-def main() -> None:
-    # What functions print goes to the log of the job, and what they read is nothing.
-    source, sink = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    os.dup2(2, 1)
-    try:
-        while line := source.readline():
-            answer(json.loads(line), source, sink)
-    except BaseException as error:  # noqa: BLE001
-        report = traceback.TracebackException.from_exception(error)
-        report.stack[:] = [frame for frame in report.stack if frame.filename != "<worker>"]
-        fail("An exception was thrown from the Python worker: " + "".join(report.format()))
-
-
-main()
+try:
+    serve(answer)
+except BaseException as error:  # noqa: BLE001
+    fail(f"An exception was thrown from the Python worker: {user_traceback(error)}")

@@ -1,37 +1,22 @@
 //! Describes the process that runs Python functions, and what it is asked.
 
 use serde_json::{Value as Json, json};
-use shoal_engine::{Pipe, PipeMode};
+use shoal_engine::{Pipe, PipeMode, PythonWorker};
 use shoal_spark_plan::{PythonFunction, Settings};
 
-/// The class of the errors that `worker.py` reports.
-const ERROR_MARK: &str = "[PYTHON_EXCEPTION] ";
-
-/// The script that starts the worker. It points Python at the user's packages, since a program gets another `HOME`.
-const START: &str = r#"
-[ -z "$VIRTUAL_ENV" ] || unset PEER_PYSPARK_PYTHON PEER_PYTHONPATH
-python=${PEER_PYSPARK_PYTHON:-python3}
-if ! command -v "$python" >/dev/null; then
-    echo "[PYTHON_EXCEPTION] A peer has no $python. Start it with PYSPARK_PYTHON set to a Python with pyspark-client." >&2
-    exit 1
-fi
-export PYTHONPATH="$PEER_PYTHONPATH" PYTHONUSERBASE="${PEER_PYTHONUSERBASE:-$PEER_HOME/.local}" PYTHONHASHSEED=0
-exec "$python" -u -c 'import os; exec(compile(os.environ.pop("WORKER"), "<worker>", "exec"))'
-"#;
-
-const COMMAND: &str = r#"eval "$SPARK_WORKER""#;
-
-/// The variables of the peer that [`START`] reads.
-const INHERITED: [&str; 4] = ["PYSPARK_PYTHON", "PYTHONPATH", "PYTHONUSERBASE", "HOME"];
+const WORKER: PythonWorker = PythonWorker {
+    script: include_str!("worker.py"),
+    interpreter_variable: "PYSPARK_PYTHON",
+    package: "pyspark-client",
+    error_mark: "[PYTHON_EXCEPTION] ",
+};
 
 /// Returns the command and the variables of a program that runs a script in this peer's Python.
-pub fn python_command(script: &str) -> (String, Vec<(String, String)>) {
-    let inherited = INHERITED.iter().filter_map(|name| Some((format!("PEER_{name}"), std::env::var(name).ok()?)));
-    (COMMAND.into(), environment_of(script).into_iter().chain(inherited).collect())
-}
-
-fn environment_of(script: &str) -> Vec<(String, String)> {
-    vec![("SPARK_WORKER".into(), START.into()), ("WORKER".into(), script.into())]
+pub fn python_command(script: &'static str) -> (String, Vec<(String, String)>) {
+    let worker = PythonWorker { script, ..WORKER };
+    let inherit = |name: String| Some((format!("PEER_{name}"), std::env::var(name).ok()?));
+    let inherited = worker.inherited().into_iter().filter_map(inherit);
+    (worker.command(""), worker.environment(None).into_iter().chain(inherited).collect())
 }
 
 /// Returns the pipe that runs functions over the columns `sent`. Each function comes with where its inputs are.
@@ -58,10 +43,10 @@ pub(super) fn pipe(
     Pipe {
         needs: Default::default(),
         title: format!("the Python function {}", names.join(", ")),
-        command: format!("{COMMAND} # for {caller}"),
-        environment: environment_of(include_str!("worker.py")),
-        inherited: INHERITED.map(Into::into).into(),
-        error_mark: ERROR_MARK.into(),
+        command: WORKER.command(&format!("Spark, for {caller}")),
+        environment: WORKER.environment(None),
+        inherited: WORKER.inherited(),
+        error_mark: WORKER.error_mark.into(),
         request: request.into(),
         sent,
         mode,

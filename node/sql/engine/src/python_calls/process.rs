@@ -9,29 +9,17 @@ use datafusion::common::Result as DfResult;
 use datafusion::logical_expr::LogicalPlan;
 use serde_json::json;
 use shoal_exec::operators::plain_schema;
-use shoal_exec::programs::{Pipe, PipeMode};
+use shoal_exec::programs::{Pipe, PipeMode, PythonWorker};
 use shoal_sql::PythonFunction;
 
 use crate::session::pipe::pipe_through;
 
-/// The errors of `worker.py` begin so.
-const ERROR_MARK: &str = "Python error: ";
-
-/// The script that starts the worker. It points Python at the user's packages, since a program gets another `HOME`.
-const START: &str = r#"
-[ -z "$VIRTUAL_ENV" ] || unset PEER_SHOAL_PYTHON PEER_PYTHONPATH
-python=${INTERPRETER:-${PEER_SHOAL_PYTHON:-python3}}
-if ! command -v "$python" >/dev/null; then
-    echo "Python error: a peer has no $python; start it with SHOAL_PYTHON set to a Python that has pyarrow" >&2
-    exit 1
-fi
-export PYTHONPATH="${PYTHONPATH:-$PEER_PYTHONPATH}" PYTHONUSERBASE="${PEER_PYTHONUSERBASE:-$PEER_HOME/.local}"
-export PYTHONHASHSEED=0
-exec "$python" -u -c 'import os; exec(compile(os.environ.pop("WORKER"), "<worker>", "exec"))'
-"#;
-
-/// The variables of the peer that [`START`] reads.
-const INHERITED: [&str; 4] = ["SHOAL_PYTHON", "PYTHONPATH", "PYTHONUSERBASE", "HOME"];
+const WORKER: PythonWorker = PythonWorker {
+    script: include_str!("worker.py"),
+    interpreter_variable: "SHOAL_PYTHON",
+    package: "pyarrow",
+    error_mark: "Python error: ",
+};
 
 /// A call, with the names of the columns that it reads.
 pub(super) struct Call {
@@ -66,15 +54,13 @@ pub(super) fn pipe_calls(input: LogicalPlan, calls: &[Call]) -> DfResult<Logical
     let lines = format!("{definitions}\n{}\n", json!(described)).into_bytes();
     let request = StreamWriter::try_new(lines, &plain_schema(&answer, true))?.into_inner()?;
     let names: BTreeSet<_> = functions.iter().map(|function| function.name.as_str()).collect();
-    let interpreter = first.interpreter.as_deref().unwrap_or_default();
-    let environment = [("START", START), ("WORKER", include_str!("worker.py")), ("INTERPRETER", interpreter)];
     let pipe = Pipe {
         title: format!("the Python function {}", Vec::from_iter(names).join(", ")),
         // Only equal commands share a process. So nothing that a function leaves behind meets other definitions.
-        command: format!("eval \"$START\" # {}", blake3::hash(definitions.as_bytes())),
-        environment: environment.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
-        inherited: INHERITED.map(String::from).into(),
-        error_mark: ERROR_MARK.into(),
+        command: WORKER.command(&blake3::hash(definitions.as_bytes()).to_hex()),
+        environment: WORKER.environment(first.interpreter.as_deref()),
+        inherited: WORKER.inherited(),
+        error_mark: WORKER.error_mark.into(),
         request: request.into(),
         sent: calls.iter().flat_map(|call| call.arguments.iter().chain([&call.guard])).cloned().collect(),
         mode: PipeMode::Columns,

@@ -15,13 +15,13 @@ import json
 import linecache
 import math
 import numbers
-import os
 import reprlib
 import sys
-import traceback
 import types
 from collections.abc import Callable, Mapping
 from typing import Any, BinaryIO, NoReturn
+
+from shoal_worker_loop import exit_with, serve, user_traceback
 
 #: The first line of an error, and the end of its traceback, have at most this many bytes.
 ERROR_PART_BYTES_MAX = 2500
@@ -33,8 +33,7 @@ UNFINISHED = (types.CoroutineType, types.GeneratorType)
 
 def fail(message: str, details: str = "") -> NoReturn:
     head, tail = (text.encode(errors="replace") for text in (message, details))
-    os.write(2, b"\nPython error: " + head[:ERROR_PART_BYTES_MAX] + b"\n" + tail[-ERROR_PART_BYTES_MAX:])
-    os._exit(1)
+    exit_with(head[:ERROR_PART_BYTES_MAX] + b"\n" + tail[-ERROR_PART_BYTES_MAX:])
 
 
 try:
@@ -174,9 +173,7 @@ class Function:
         return found() if isinstance(found, type) else found
 
     def report(self, what: str, error: BaseException) -> NoReturn:
-        report = traceback.TracebackException.from_exception(error)
-        report.stack[:] = [frame for frame in report.stack if frame.filename not in ("<worker>", ast.__file__)]
-        fail(f"{self.name} {what}: {type(error).__name__}: {error}", "".join(report.format()))
+        fail(f"{self.name} {what}: {type(error).__name__}: {error}", user_traceback(error, ast.__file__))
 
 
 def parse_indented(source: str, file: str) -> ast.Module:
@@ -354,7 +351,8 @@ def send(batch: Any, sink: BinaryIO) -> None:
         sink.write(batch.serialize())
 
 
-def answer(functions: list[Function], source: BinaryIO, sink: BinaryIO) -> None:
+def answer(definitions: list[dict[str, Any]], source: BinaryIO, sink: BinaryIO) -> None:
+    functions[:] = functions or map(Function, definitions)
     calls = json.loads(source.readline())
     schema = pa.ipc.open_stream(source).read_all().schema.with_metadata({"shoal.in_parts": "true"})
     sink.write(schema.serialize())
@@ -366,22 +364,10 @@ def answer(functions: list[Function], source: BinaryIO, sink: BinaryIO) -> None:
         ]
         send(pa.record_batch(columns, schema=schema), sink)
         sink.flush()
-    sink.write(b"\xff\xff\xff\xff\0\0\0\0")
-    sink.flush()
 
 
-def main() -> None:
-    # What functions print goes to the log of the job, and what they read is nothing.
-    source, sink = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    os.dup2(2, 1)
-    functions: list[Function] = []
-    try:
-        while line := source.readline():
-            functions = functions or [Function(definition) for definition in json.loads(line)]
-            answer(functions, source, sink)
-    except Exception as error:  # noqa: BLE001
-        fail(f"cannot pass rows to {', '.join(its.name for its in functions)}: {type(error).__name__}: {error}")
-
-
-main()
+functions: list[Function] = []
+try:
+    serve(answer)
+except Exception as error:  # noqa: BLE001
+    fail(f"cannot pass rows to {', '.join(its.name for its in functions)}: {type(error).__name__}: {error}")
