@@ -113,8 +113,26 @@ def test_statements_and_functions_end_with_one_outcome_each(workers, prefix):
     assert isinstance(outcomes["raises"][0], ZeroDivisionError) and isinstance(outcomes["crashes"][0], shoal.Error)
     assert workers.sql(f"SELECT sum(n) FROM {table}").rows() == [(3,)]
     assert ["unheard" in its.reason for its in workers.dead_letters(name)] == [True]
-    with pytest.raises(shoal.Error, match="no method"):
+    with pytest.raises(shoal.Error, match="not a method"):
         result(runner.sql("SELECT 1", then="absent"))
+
+
+def test_an_outcome_never_goes_to_a_namesake(workers, prefix):
+    class Step:
+        def ended(self, outcome): ...
+
+    class Tree(Runner):
+        def start(self, which):
+            receivers = {"part": Step().ended, "twin": Tree().ended, "base": super().ended, "class": Tree.ended}
+            self.sql("SELECT 1", then=receivers[which])
+
+        def ended(self, outcome): ...
+
+    tree = workers.named_actor(Tree, f"{prefix}tree")
+    for which in ("part", "twin", "base"):
+        with pytest.raises(shoal.Error, match="not a method of the actor Tree itself"):
+            result(tree.start(which))
+    result(tree.start("class"))
 
 
 def test_a_repeating_alarm_keeps_its_times_through_exceptions_and_a_wrong_schedule_is_refused(workers, prefix):

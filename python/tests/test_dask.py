@@ -149,11 +149,12 @@ def test_options_apply_to_each_task(workers: shoal.Mesh, tmp_path: Path) -> None
 
 
 @pytest.mark.slow
-def test_files_of_a_task_are_named_in_a_warning(workers: shoal.Mesh) -> None:
+def test_files_of_a_task_are_saved(workers: shoal.Mesh, folder: Path) -> None:
     import dask
 
-    with workers.dask(), pytest.warns(RuntimeWarning, match="will be deleted: model.npy"):
+    with workers.dask():
         dask.delayed(numpy.save)("model.npy", 1).compute()
+    assert numpy.load("model.npy") == 1
 
 
 @pytest.mark.slow
@@ -207,11 +208,13 @@ def test_an_unlocked_store_to_external_storage_stays_on_the_peers(workers: shoal
 
 
 @pytest.mark.slow
-def test_a_store_on_an_executor_gives_a_warning(workers: shoal.Mesh) -> None:
+def test_a_store_on_an_executor_writes_to_its_target(workers: shoal.Mesh) -> None:
     import dask.array as da
 
-    with workers.executor() as executor, pytest.warns(RuntimeWarning, match=r"use scheduler=mesh.dask\(\)"):
-        da.store(da.ones(2), numpy.zeros(2), scheduler=executor)
+    target = numpy.zeros(4)
+    with workers.executor() as executor:
+        da.store(da.arange(1, 5, chunks=2), target, scheduler=executor)
+    assert target.tolist() == [1, 2, 3, 4]
 
 
 @pytest.mark.slow

@@ -37,6 +37,15 @@ def stored(mesh: shoal.Mesh) -> set[str]:
     return {its.name for its in mesh.ls("shoal-frames/")}
 
 
+def test_an_awaited_call_raises_stop_iteration_as_a_coroutine_does(workers: shoal.Mesh) -> None:
+    async def wait() -> None:
+        call: Any = workers.submit(next, iter(()))
+        await asyncio.wait_for(call, PATIENCE_SECONDS)
+
+    with pytest.raises(RuntimeError, match="StopIteration"):
+        asyncio.run(wait())
+
+
 def test_a_future_stands_for_its_result_wherever_it_is(workers: shoal.Mesh) -> None:
     gate: Any = Future()
     parts: Any = [workers.submit(pow, gate, n) for n in range(4)]

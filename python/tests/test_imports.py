@@ -72,11 +72,11 @@ def stored(length):
 
 
 def test_classes_are_the_programs_though_the_import_goes_another_way_on_a_peer(
-    workers: shoal.Mesh, write: Write, monkeypatch: pytest.MonkeyPatch
+    workers: shoal.Mesh, write: Write
 ) -> None:
     text = """
 import enum, os
-DOSE = int(os.environ.get("DOSE", 1))
+DOSE = 7 if os.path.exists("trial") else 1
 class Dose(enum.IntEnum):
     HIGH = DOSE
 class Trial:
@@ -84,7 +84,7 @@ class Trial:
         is_pilot = True
 def look(): return int(Dose.HIGH), Dose(7).name, hasattr(Trial, "is_pilot")
 """
-    monkeypatch.setenv("DOSE", "7")
+    write({"trial": ""})
     assert set(in_turn(workers, load(write, "doses", text).look, times=3)) == {(7, "HIGH", False)}
 
 
@@ -116,20 +116,38 @@ def test_a_process_imports_a_version_once_and_not_what_the_file_says_later(worke
         del vars(sys)["editions"]
 
 
-def test_a_file_that_was_edited_after_its_import_is_not_imported(workers: shoal.Mesh, write: Write) -> None:
+def test_a_file_that_was_edited_after_its_import_is_refused(workers: shoal.Mesh, write: Write) -> None:
     module = load(write, "edited", "def version(): return 1")
-    write({"edited.py": "import os\nos._exit(1)\ndef version(): return 2"})
-    with pytest.warns(UserWarning, match="edited.py has changed since it was imported"):
-        assert workers.submit(module.version).result() == 1
+    write({"edited.py": "import os\ndef version(): return 22"})
+    with pytest.raises(shoal.Error, match="edited.py has changed since it was imported"):
+        workers.submit(module.version)
+    assert workers.submit(importlib.reload(module).version).result() == 22
 
 
-def test_a_module_that_a_peer_cannot_import_still_goes_along(
-    workers: shoal.Mesh, write: Write, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_work_fails_if_a_peer_cannot_import_its_module(workers: shoal.Mesh, write: Write) -> None:
     write({"rate.txt": "19"})
     module = load(write, "taxes", "with open('rate.txt') as file: RATE = int(file.read())\ndef rate(): return RATE")
-    assert set(in_turn(workers, module.rate, times=4)) == {19}
-    assert capsys.readouterr().err.count("a peer cannot import 'taxes' (FileNotFoundError") == 1
+    caught = load(write, "prices", "try: import taxes\nexcept OSError: pass\ndef one(): return 1")
+    rate = module.rate
+
+    class Shop:
+        def rate(self) -> Any:
+            return rate()
+
+    attempts = [
+        *[lambda: workers.submit(rate).result()] * 4,
+        *[lambda: workers.submit(caught.one).result()] * 4,
+        lambda: workers.map(lambda batch: {"rate": rate()}, [{"n": 1}]).rows(),
+        lambda: workers.actor(Shop).rate().result(),
+    ]
+    for attempt in attempts:
+        with pytest.raises(shoal.Error, match="cannot import your module 'taxes': FileNotFoundError"):
+            attempt()
+    cloudpickle.register_pickle_by_value(module)
+    try:
+        assert workers.submit(lambda: rate()).result() == 19
+    finally:
+        cloudpickle.unregister_pickle_by_value(module)
 
 
 def test_an_import_on_a_peer_leaves_the_programs_files_alone(workers: shoal.Mesh, write: Write, folder: Path) -> None:
@@ -142,7 +160,8 @@ def test_an_import_on_a_peer_leaves_the_programs_files_alone(workers: shoal.Mesh
     head = "import logging, pathlib, shutil\nOUT = pathlib.Path(__file__).with_name('out')"
     ones = [load(write, name, f"{head}\n{start}\ndef one(): return 1").one for name, start in starts.items()]
     write({"out/results": "a day of work"})
-    assert workers.submit(lambda: [one() for one in ones]).result() == [1, 1, 1]
+    for one in ones:
+        assert "its import would change" in str(workers.submit(one).exception())
     assert (folder / "out/results").read_text() == "a day of work"
 
 

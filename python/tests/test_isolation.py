@@ -158,6 +158,15 @@ def test_a_seeded_generator_gives_what_it_gives_here(workers: shoal.Mesh, name: 
     assert workers.submit(lambda: draw()).result() == draw()
 
 
+def test_a_long_seed_that_was_parsed_from_text_is_kept(workers: shoal.Mesh) -> None:
+    def generator(seed: str = "179892348019348012394812309481230948123") -> Any:
+        return numpy.random.default_rng(int(seed))
+
+    first, second = generator(), generator()
+    runs = [[workers.submit(lambda rng: rng.random(), its).result() for _ in range(3)] for its in (first, second)]
+    assert runs[0] == runs[1] and len(set(runs[0])) == 3 and runs[0][0] == generator().random()
+
+
 def test_a_seed_holds_for_its_call_alone(workers: shoal.Mesh) -> None:
     def draw() -> tuple[float, float, float]:
         drawn = random.random(), numpy.random.rand()

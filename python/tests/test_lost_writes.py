@@ -1,10 +1,11 @@
-"""A write that would be lost on a peer causes a warning that names the file."""
+"""What work writes reaches the program, or the work fails with the cause."""
 
 from __future__ import annotations
 
+import logging
 import os
 import tempfile
-import warnings
+import time
 from pathlib import Path
 from typing import Any
 
@@ -14,77 +15,142 @@ import pytest
 from joblib import Parallel, delayed
 
 import shoal
+from shoal._calls.left_files import Destination
+from shoal._worker.left_files import CALL_BYTES_MAX
 
-pytestmark = pytest.mark.filterwarnings("error::RuntimeWarning")
+pytestmark = pytest.mark.usefixtures("folder")
 
 
-def save(name: str) -> None:
+def save(name: str, text: str = "weights") -> Any:
     path = Path(name).expanduser()
     path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text("weights")
+    path.write_text(text)
+
+
+def files() -> dict[str, str]:
+    return {str(path): path.read_text() for path in Path().rglob("*") if not path.is_dir()}
+
+
+def fill(array: Any) -> None:
+    array[...] = 1
 
 
 @pytest.mark.parametrize("mode", ["r+", "w+"])
-def test_every_way_to_send_a_writable_memmap_gives_a_warning(workers: shoal.Mesh, tmp_path: Path, mode: Any) -> None:
-    (tmp_path / "out.bin").write_bytes(bytes(32_000))
-    out = numpy.memmap(tmp_path / "out.bin", float, mode, shape=(2000, 2))
-    views = [out, out[3:5], out.T[0, ::2], numpy.asarray(out), {"out": out}, pandas.DataFrame(out, copy=False)]
-    for view in views:
-        with pytest.warns(RuntimeWarning, match="do not reach .*out.bin"):
-            workers.scatter(view)
-    for task in (delayed(len)(out), delayed(len)(out[:2]), delayed(lambda: len(out))()):
-        with workers.joblib(), pytest.warns(RuntimeWarning, match="do not reach .*out.bin"):
-            Parallel()([task])
-    with workers.joblib(), pytest.raises(RuntimeWarning):
-        Parallel()([delayed(len)(out)])
+def test_a_write_to_any_view_of_a_memmap_raises(workers: shoal.Mesh, mode: Any) -> None:
+    Path("out.bin").write_bytes(bytes(32_000))
+    out = numpy.memmap("out.bin", float, mode, shape=(2000, 2))
+    for view in [out, out[3:5], out.T[0, ::2], numpy.asarray(out), workers.scatter(out)]:
+        with pytest.raises(ValueError, match="(?s)read-only.*memmap of .*out.bin"):
+            workers.submit(fill, view).result()
+    with workers.joblib(), pytest.raises(ValueError, match="read-only"):
+        Parallel()([delayed(lambda: fill(out))()])
+    out[7] = 2
+    assert workers.submit(lambda frame: frame.sum().sum(), pandas.DataFrame(out, copy=False)).result() == 4
 
 
-def test_an_array_that_cannot_change_its_file_gives_no_warning(workers: shoal.Mesh, tmp_path: Path) -> None:
-    out = numpy.memmap(tmp_path / "out.bin", float, "w+", shape=4)
-    locked = out[:]
-    locked.flags.writeable = False
-    opened = [numpy.memmap(tmp_path / "out.bin", float, "r"), numpy.memmap(tmp_path / "out.bin", float, "c")]
-    workers.scatter([*opened, locked, out.copy(), out + 1, out[[0, 1]], numpy.frombuffer(bytearray(8))])
+def test_an_array_that_cannot_change_its_file_stays_writable(workers: shoal.Mesh) -> None:
+    out = numpy.memmap("out.bin", float, "w+", shape=4)
+    for array in [numpy.memmap("out.bin", float, "c"), out.copy(), out + 1, out[[0, 1]]]:
+        workers.submit(fill, array).result()
 
 
-@pytest.mark.parametrize(
-    ("name", "shown"), [("a.bin", "a.bin"), ("models/b.bin", "models/b.bin"), ("~/c/d", "~/c/d"), ("../e", "~/e")]
-)
-def test_a_file_in_a_temporary_folder_is_named_once_for_each_loop(workers: shoal.Mesh, name: str, shown: str) -> None:
-    with workers.joblib(), pytest.warns(RuntimeWarning) as warned:
-        Parallel(batch_size=1)(delayed(save)(name) for _ in range(3))
-    (message,) = (str(warning.message) for warning in warned)
-    assert message.startswith("'save' wrote") and f"deleted: {shown};" in message
+def test_each_way_to_run_a_function_saves_its_files(workers: shoal.Mesh) -> None:
+    class Model:
+        def __init__(self) -> None:
+            save("download")
+
+        def __call__(self, batch: Any) -> None:
+            save(f"class/{batch['n'][0]}", Path("download").read_text())
+
+    workers.submit(save, "call").result()
+    shoal.Folder().submit(save, "without a mesh").result()
+    workers.submit(lambda: workers.submit(save, "nested/child").result()).result()
+    workers.options(keep=True).submit(lambda: save("kept") or bytes(1 << 20)).exception()
+    with workers.joblib():
+        Parallel()(delayed(save)(f"joblib/{n}") for n in range(2))
+    workers.map(lambda batch: save(f"map/{batch['n'][0]}"), [{"n": 0}, {"n": 1}], rows_per_task=1).rows()
+    workers.map(Model, [{"n": 0}, {"n": 1}], rows_per_task=1).rows()
+    numbered = [f"{folder}/{n}" for folder in ("joblib", "map", "class") for n in range(2)]
+    assert files() == dict.fromkeys(["call", "without a mesh", "nested/child", "kept", *numbered], "weights")
 
 
-def test_a_file_is_named_whatever_else_its_task_does(workers: shoal.Mesh, capsys: pytest.CaptureFixture[str]) -> None:
-    def train() -> None:
-        save("model.bin")
-        os.chdir("/")
-        print("no newline", end="", flush=True)
-        raise ValueError
-
-    with pytest.warns(RuntimeWarning, match="model.bin"), workers.executor() as executor:
-        assert isinstance(executor.submit(train).exception(), ValueError)
-    assert capsys.readouterr().err == "no newline\n"
+def test_the_last_call_wins_a_name_though_it_ends_first(workers: shoal.Mesh) -> None:
+    slow = workers.submit(lambda _: save("best", "first"), workers.submit(time.sleep, 1))
+    workers.submit(save, "best", "last").result()
+    slow.result()
+    assert files() == {"best": "last"}
 
 
-def test_the_warning_fails_the_loop_if_warnings_are_errors(workers: shoal.Mesh) -> None:
-    with workers.joblib(), pytest.raises(RuntimeWarning, match="model.bin"):
-        Parallel()([delayed(save)("model.bin")])
+def test_appended_lines_of_all_calls_are_kept(workers: shoal.Mesh) -> None:
+    def log(n: int) -> None:
+        with open("lines", "a") as file:
+            print(n, file=file)
+        handler = logging.FileHandler("log")
+        handler.emit(logging.makeLogRecord({"msg": n}))
+        handler.close()
+        save("last", "")
+        with Path("last").open("a") as file:
+            print(n, file=file)
+
+    save("lines", "mine\n")
+    for future in [workers.submit(log, n) for n in range(4)]:
+        future.result()
+    found = {name: sorted(text.split()) for name, text in files().items()}
+    assert found == {"lines": ["0", "1", "2", "3", "mine"], "log": ["0", "1", "2", "3"], "last": ["3"]}
 
 
-def test_scratch_files_and_files_that_stay_give_no_warning(workers: shoal.Mesh, tmp_path: Path) -> None:
+def test_only_a_file_that_shoal_has_saved_is_replaced(workers: shoal.Mesh) -> None:
+    workers.submit(save, "model", "one").result()
+    # Another run of the program knows it by its mark.
+    os.rename("model", "copy")
+    workers.submit(save, "copy", "two").result()
+    save("copy", "edited")
+    with pytest.raises(shoal.Error, match="would replace yours: copy"):
+        workers.submit(lambda: [save("beside"), save("copy")]).result()
+    workers.submit(save, "copy", "edited").result()
+    assert files() == {"copy": "edited"}
+
+
+def test_no_file_is_saved_outside_the_folder(tmp_path_factory: pytest.TempPathFactory) -> None:
+    outside = tmp_path_factory.mktemp("outside")
+    os.symlink(outside, "link")
+    for name in ("link/file", f"../{outside.name}/file", f"{outside}/file"):
+        with pytest.raises(shoal.Error, match="leads out of"):
+            Destination.next().save("f", [(name, b"", False, False)])
+    assert not os.listdir(outside)
+
+
+@pytest.mark.parametrize(("name", "shown"), [("~/c/d", "~/c/d"), ("../e", "~/e")])
+def test_a_file_in_the_home_folder_fails_each_call(workers: shoal.Mesh, name: str, shown: str) -> None:
+    for _ in range(4):
+        with pytest.raises(shoal.Error, match=f"would be deleted: {shown}"):
+            workers.submit(save, name).result()
+        assert workers.submit(abs, -1).result() == 1
+
+
+def test_files_that_cannot_be_saved_are_named(workers: shoal.Mesh) -> None:
+    def save_large() -> None:
+        save("large")
+        os.truncate("large", CALL_BYTES_MAX + 1)
+
+    with pytest.raises(shoal.Error, match="exceed .* 256 MiB: large"):
+        workers.submit(save_large).result()
+    with pytest.raises(shoal.Error, match="exceed .* 32 MiB: large"):
+        workers.map(lambda _: save_large(), [{"n": 1}]).rows()
+    with pytest.raises(shoal.Error, match="would be deleted: plot"):
+        workers.map(lambda batch: save("plot") or batch, [{"n": 1}]).save("lost-writes/rows")
+
+
+def test_scratch_files_and_those_of_a_failed_call_are_not_saved(workers: shoal.Mesh) -> None:
     def use_scratch_files() -> None:
         save("scratch/part")
         os.remove("scratch/part")
-        save("~/.cache/download")
-        save(f"{tempfile.mkdtemp()}/part")
-        save(str(tmp_path / "kept"))
+        for name in ("~/.cache/download", ".hidden/part", f"{tempfile.mkdtemp()}/part", f"{os.environ['TMPDIR']}/part"):
+            save(name)
+        os.symlink("/etc/hostname", "link")
 
-    with warnings.catch_warnings(record=True) as warned, workers.joblib():
-        warnings.simplefilter("always", RuntimeWarning)
-        Parallel()([delayed(use_scratch_files)()])
-        # The working directory of a plain call is documented as scratch space.
-        workers.submit(save, "part").result()
-    assert not [warning for warning in warned if warning.category is RuntimeWarning]
+    workers.submit(use_scratch_files).result()
+    assert isinstance(workers.submit(lambda: save("half") or save("~/half") or 1 / 0).exception(), ZeroDivisionError)
+    for future in [workers.submit(time.sleep, 0.1) for _ in range(6)]:
+        future.result()
+    assert not files()

@@ -280,6 +280,16 @@ class Till:
     assert digest([1] * 6) == digest([1] * 6, "\n\n") != digest([1 + (at == changed) for at in range(6)])
 
 
+@pytest.mark.parametrize("constant", ["re.compile('{}')", "pathlib.PurePath('{}')", "{{('open', {})}}", "range({})"])
+def test_the_digest_covers_other_constants(constant):
+    def digest(number):
+        variables = {"__name__": "__main__"}
+        exec(f"import pathlib, re\nRULE = {constant.format(number)}\nclass Till: rule = lambda _: RULE", variables)  # noqa: S102
+        return digests_of([variables["Till"]], None)
+
+    assert digest(1) == digest(1) != digest(2)
+
+
 def test_a_call_that_is_made_while_the_program_ends_arrives(workers, peers, name):
     cart = workers.named_actor(Cart, name)
     program = f"import atexit, pickle; atexit.register(pickle.loads({pickle.dumps(cart)!r}).add, 'last')"

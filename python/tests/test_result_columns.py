@@ -92,9 +92,11 @@ def test_series_are_matched_by_their_index() -> None:
             table_of_result({"price": price, **others})
 
 
-def test_series_with_other_row_numbers_are_matched_by_position() -> None:
+def test_series_with_other_row_numbers_are_refused() -> None:
     x = pd.Series([5, 6, 7, 8])
-    assert table_of_result({"x": x[x > 6], "y": pd.Series([1, 2])}).to_pydict() == {"x": [7, 8], "y": [1, 2]}
-    assert table_of_result({"x": x[1:-1], "next": x[2:]}).to_pydict() == {"x": [6, 7], "next": [7, 8]}
+    for columns in ({"x": x[x > 6], "y": pd.Series([1, 2])}, {"x": x[1:-1], "next": x[2:]}):
+        with pytest.raises(ValueError, match="another index"):
+            table_of_result(columns)
+    assert table_of_result({"x": x[x > 6].to_numpy(), "y": pd.Series([1, 2])}).to_pydict() == {"x": [7, 8], "y": [1, 2]}
     with pytest.raises(ValueError, match="index"):
         table_of_result({"x": x[:2].rename_axis("shop"), "y": x[2:].rename_axis("shop")})

@@ -13,6 +13,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from ._calls.environment import Variables
 from ._calls.packages import Packages
 from ._error import Error
 from ._folder import Folder
@@ -33,6 +34,7 @@ def connect(
     memory: int | None = None,
     threads: int = 1,
     packages: Packages | None = None,
+    env: Variables | None = None,
 ) -> Mesh | Folder:
     """The mesh of the peer at ``https://HOST:PORT``, or at ``HOST:PORT`` on this machine.
 
@@ -60,6 +62,10 @@ def connect(
     ``packages`` go along: a list such as ``["numpy", "tokenizers>=0.20"]``, or
     a requirements file. They are pinned and fetched here, and each peer installs
     them once. Functions then see these, pyarrow and cloudpickle, and no others.
+
+    ``env`` has the environment variables that functions and in-memory actors get:
+    a list of names, or a dict with values. Your code fails on a peer if it reads
+    another variable that only this program has.
     """
     login = _find(address)
     if login is None:
@@ -75,7 +81,7 @@ def connect(
         if ON_WINDOWS:
             remark = f"on Windows, queries and functions need a mesh, so {NO_COMMAND_HINT}"
         print(f"no peer runs here: tables are the files of {os.getcwd()}; {remark}", file=sys.stderr)
-        return Folder(python, memory, threads, packages=packages)
+        return Folder(python, memory, threads, packages=packages, env=env)
     first = Gateway(login.peers[0])
     if pin:
         login = _pinned_at_any(login, pin)
@@ -83,7 +89,8 @@ def connect(
     elif first.is_tls and (issuers := ca_file or (not login.trust and os.environ.get("SHOAL_CA_FILE"))):
         login = replace(login, trust=_issuers(issuers))
     key = key or os.environ.get("SHOAL_KEY", "").strip() or login.key
-    mesh = Mesh(first.address, python, memory, threads, login=replace(login, key=checked_key(key) if key else None))
+    login = replace(login, key=checked_key(key) if key else None)
+    mesh = Mesh(first.address, python, memory, threads, login=login, env=env)
     # One of those that are named must be there.
     mesh.status()
     mesh._use_packages(packages)

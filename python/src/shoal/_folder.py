@@ -14,6 +14,7 @@ from typing import Any
 
 import pyarrow as pa
 
+from ._calls.environment import Variables, parse_variables
 from ._calls.packages import Packages
 from ._calls.python import Python
 from ._error import Error
@@ -40,9 +41,10 @@ class Folder(Session):
         threads: int = 1,
         *,
         packages: Packages | None = None,
+        env: Variables | None = None,
     ) -> None:
         self._state = ConnectionState()
-        self._python = Python(python or sys.executable or "python3", memory, threads)
+        self._python = Python(python or sys.executable or "python3", memory, threads, variables=parse_variables(env))
         self._use_packages(packages)
 
     def __repr__(self) -> str:

@@ -16,6 +16,7 @@ from urllib.parse import quote
 
 import pyarrow as pa
 
+from ._calls.environment import Variables, parse_variables
 from ._calls.packages import Packages
 from ._calls.python import Python
 from ._error import Error
@@ -73,11 +74,12 @@ class Mesh(Session):
         threads: int = 1,
         *,
         login: Login | None = None,
+        env: Variables | None = None,
     ) -> None:
         self._peers = Peers(address, login or Login())
         self._key = login.key if login else None
         self._state = ConnectionState()
-        self._python = Python(python or "python3", memory, threads)
+        self._python = Python(python or "python3", memory, threads, variables=parse_variables(env))
         self._frames: str | None = None if login and login.key else f"{FRAMES_BUCKET}/"
         self._has_removed_stale = False
 

@@ -21,6 +21,7 @@ from .._transport.http import PIECE_BYTES, TICK_SECONDS, Gateway
 from .._transport.liveness import Silence
 from .._transport.waiting import ready_sockets
 from .._worker.control import HEARTBEAT, MESSAGE_HEAD
+from .._worker.environment import Environment
 from .frames import ChunkDecoder, FrameDecoder
 
 #: A peer cuts a request whose body stalls, so something is sent after so many seconds.
@@ -41,14 +42,14 @@ for name, data in {files!r}.items():
     pathlib.Path(name).write_bytes(data)
 sys.path[0] = os.getcwd()
 from {module}.actor_process import main
-main(calls, {version!r}, {threads})
+main(calls, {version!r}, {threads}, {environment!r})
 """
 
 
 class Connection:
     """Starts a process on a peer, and exchanges messages with it. Only one thread at a time may use it."""
 
-    def __init__(self, gateway: Gateway, name: str, python: Python, terms: Terms) -> None:
+    def __init__(self, gateway: Gateway, name: str, python: Python, terms: Terms, environment: Environment) -> None:
         command = f"export PYTHONHASHSEED=0; exec {shlex.quote(python.path)} -c {shlex.quote(_FIRST_STAGE)}"
         parameters = {"command": command, "name": name, "memory": python.memory, **terms.parameters()}
         self._response, self._socket, first = gateway.open_duplex("actors", parameters)
@@ -62,7 +63,9 @@ class Connection:
         self._frames, self._messages = FrameDecoder(_FRAME_HEAD), FrameDecoder(MESSAGE_HEAD)
         self._silence, self._silent_seconds = Silence(gateway.liveness), 0.0
         version = "{}.{}".format(*sys.version_info)
-        source = _SECOND_STAGE.format(module=_MODULE, files=_worker_files(), version=version, threads=python.threads)
+        source = _SECOND_STAGE.format(
+            module=_MODULE, files=_worker_files(), version=version, threads=python.threads, environment=environment
+        )
         self.send([f"exec({source!r})\n".encode()])
 
     def has_room(self) -> bool:

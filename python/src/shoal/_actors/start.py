@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn, get_origin
 
+from .._calls.environment import environment_for
 from .._calls.futures import with_inputs
 from .._calls.terms import Terms
 from .._error import Error
@@ -60,9 +61,10 @@ def start_actor(session: Session, cls: Any, args: Sequence[Any], kwargs: Mapping
         options.get("labels"),
     )
     python = replace(session._python, path="python3") if terms.packages else session._python
+    environment = environment_for(session)
 
     def connect() -> Connection:
-        return session._with_failover(lambda gateway: Connection(gateway, constructor.name, python, terms))
+        return session._with_failover(lambda gateway: Connection(gateway, constructor.name, python, terms, environment))
 
     caller = Caller(Mailbox(connect, constructor, arguments, options.get("restarts") or 0))
     # For tracebacks, and for results that name what the constructor took along.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar
 
@@ -39,12 +39,10 @@ class CallOptions:
     terms: Terms = NO_TERMS
     retries: int = 0
     keep: bool = False
-    #: Whether files that a call leaves in its working directory cause a warning.
-    reports_files: bool = False
 
     @cached_property
     def key(self) -> tuple[Any, ...]:
-        return (*self.terms.parameters().items(), self.retries, self.keep, self.reports_files)
+        return (*self.terms.parameters().items(), self.retries, self.keep)
 
 
 class Submitter:
@@ -61,28 +59,21 @@ class Submitter:
         """See :meth:`shoal.Mesh.executor`."""
         from .._integrations.executor import Executor
 
-        return Executor(self._for_library())
+        return Executor(self)
 
     @contextmanager
     def joblib(self) -> Iterator[None]:
         """See :meth:`shoal.Mesh.joblib`."""
         from .._integrations.joblib import use_backend
 
-        with use_backend(self._for_library()):
+        with use_backend(self):
             yield
 
     def dask(self) -> DaskScheduler:
         """See :meth:`shoal.Mesh.dask`."""
         from .._integrations.dask_scheduler import DaskScheduler
 
-        return DaskScheduler(self._for_library())
-
-    def _for_library(self) -> Submitter:
-        """Code that was written for a local pool expects its files to stay."""
-        return Submitter(self._session, replace(self._options, reports_files=True))
-
-    def _reset_warnings(self) -> None:
-        self._session._calls_with(self._options).left_files.reset()
+        return DaskScheduler(self)
 
 
 def submitter_of(

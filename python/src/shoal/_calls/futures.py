@@ -23,6 +23,7 @@ from .._worker.outcomes import ATOMS, load
 if TYPE_CHECKING:
     from .._session import Session
     from .kept import Hold, KeptValues
+    from .left_files import Destination
     from .submit import Calls
 
 #: Gives the packed value of a future that is done, or raises what that has raised.
@@ -52,6 +53,8 @@ class Call(InterruptibleFuture):
     _lost_inputs = 0
     #: The peer that has most of its inputs.
     _near: str | None = None
+    #: Where its files go. A call that only computes a lost value again has none.
+    _destination: Destination | None = None
 
     def __init__(self, function: Function, arguments: Packed) -> None:
         super().__init__()

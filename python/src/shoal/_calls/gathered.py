@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 import threading
 from collections.abc import Callable
 
@@ -12,7 +13,6 @@ from .._worker.outcomes import load
 from .._worker.slow_calls import notes_in
 from .futures import Call
 from .kept import LOSSES_MAX, Place, Recipe
-from .left_files import LeftFileWarnings, split_report
 from .printed import Printed
 from .raised import error_of_outcome
 
@@ -24,18 +24,13 @@ class Unwanted(Exception):
 class Gathered(Printed):
     """Looks on while a job runs, and draws nothing. Each call leaves it once: with an outcome, or to be sent again."""
 
-    def __init__(
-        self, tasks: list[list[Call]], take_back: Callable[[list[Call], Call], None], left_files: LeftFileWarnings
-    ) -> None:
+    def __init__(self, tasks: list[list[Call]], take_back: Callable[[list[Call], Call], None]) -> None:
         super().__init__()
         self._calls_by_task = tasks
         #: Gets the calls that a task will not begin, and the slow one in their way.
         self._take_back = take_back
         self._calls_turn = threading.Lock()
         self._open = {call for task in tasks for call in task}
-        self._left_files = left_files
-        #: A warning that the program's filters have turned into an error. It fails the calls of the job.
-        self._raised_warning: Warning | None = None
 
     def tick(self) -> None:
         with self._calls_turn:
@@ -60,23 +55,16 @@ class Gathered(Printed):
                 for call in self.remove([task[at]]):
                     end_call(call, kind, data)
 
-    def end(self) -> None:
-        super().end()
-        if self._raised_warning is not None:
-            raise self._raised_warning
-
-    def _write(self, lines: list[str]) -> None:
-        parts = list(map(split_report, lines))
-        super()._write([text for text, report in parts if text or not report])
-        for report in (report for _, report in parts if report):
-            try:
-                self._left_files.warn(*report)
-            except Warning as warning:
-                self._raised_warning = warning
-
 
 def end_call(call: Call, kind: int, data: bytes | memoryview) -> None:
     """Gives a call the outcome that a peer has sent."""
+    if kind == Outcome.WITH_FILES:
+        files, kind, data = pickle.loads(data)
+        try:
+            if call._destination and not call.done():
+                call._destination.save(call._function.name, files)
+        except Error as error:
+            call._end(error=error.with_traceback(None))
     before = loading_post.set(call._calls.post_to_actor)
     try:
         value = load(data, call._named)

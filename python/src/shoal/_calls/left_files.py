@@ -1,39 +1,100 @@
-"""Warns of the files that tasks leave in their temporary folders on the peers."""
+"""Saves the files that work has left on a peer below the program's folder."""
 
 from __future__ import annotations
 
-import json
-import warnings
+import itertools
+import os
+import threading
+import time
+import uuid
 from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
 
-from .._worker.left_files import LEFT_FILES_MARK
+from .._error import Error
+from .._worker.left_files import LeftFile, name_some
+
+#: A saved file has these nanoseconds within the millisecond of its modification time, until somebody changes it.
+_MARK_NS = 271_800
+_MILLISECOND_NS = 1_000_000
+
+_numbers = itertools.count()
+_lock = threading.Lock()
+#: For each file that this program has saved, the number of the work that wrote it.
+_writers: dict[Path, int] = {}
 
 
-class LeftFileWarnings:
-    """Turns the reports of workers into warnings, one for each function."""
+class Destination(NamedTuple):
+    """The program's folder when work was submitted, and the place of that work in the order of submission."""
 
-    def __init__(self) -> None:
-        self._functions: set[str] = set()
+    folder: str | None
+    number: int
 
-    def reset(self) -> None:
-        """Starts a new loop or computation, which gets warnings of its own."""
-        self._functions.clear()
+    @classmethod
+    def next(cls) -> Destination:
+        try:
+            return cls(os.getcwd(), next(_numbers))
+        except FileNotFoundError:
+            return cls(None, next(_numbers))
 
-    def warn(self, function: str, names: list[str]) -> None:
-        if function in self._functions:
+    def save(self, function: str, files: list[LeftFile]) -> None:
+        """Saves the files, or none if one would replace a file of the user. Later work wins a name."""
+        with _lock:
+            try:
+                paths = [self._path_of(name) for name, *_ in files]
+                if taken := [file[0] for path, file in zip(paths, files) if _would_replace_own(path, file)]:
+                    what = f"'{function}' wrote files that would replace yours: {name_some(taken)}"
+                    raise Error(what, "move or delete yours, or have it write other names")
+                for path, file in zip(paths, files):
+                    self._write(path, file)
+            except OSError as error:
+                raise Error(f"cannot save the files that '{function}' wrote: {error}") from None
+
+    def _path_of(self, name: str) -> Path:
+        if self.folder is None:
+            raise FileNotFoundError("the program's working directory no longer exists")
+        folder = Path(self.folder).resolve()
+        path = (folder / name).resolve()
+        if not path.is_relative_to(folder):
+            raise PermissionError(f"'{name}' leads out of {folder}")
+        return path
+
+    def _write(self, path: Path, file: LeftFile) -> None:
+        _, content, is_executable, is_appended = file
+        if _writers.get(path, -1) > self.number and not is_appended:
             return
-        what = f"'{function}' wrote files to a temporary folder on a peer, and they will be deleted: {', '.join(names)}"
-        remedy = "return the data, or write to a URL or an absolute path on a shared file system"
-        warnings.warn(f"{what}; to keep them, {remedy}", RuntimeWarning, stacklevel=1)
-        # Not reached if warnings are errors, so every later call fails too.
-        self._functions.add(function)
+        is_own = path.exists() and not _was_saved(path)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        if is_appended:
+            with path.open("ab") as target:
+                target.write(content)
+        elif not is_own:
+            _replace(path, content, is_executable)
+        if not is_own:
+            _writers[path] = max(self.number, _writers.get(path, -1))
+            marked_ns = time.time_ns() // _MILLISECOND_NS * _MILLISECOND_NS + _MARK_NS
+            os.utime(path, ns=(marked_ns, marked_ns))
 
 
-def split_report(line: str) -> tuple[str, tuple[str, list[str]] | None]:
-    """Splits a printed line into the call's own text and the worker's report, if it has one."""
-    text, mark, report = line.rpartition(LEFT_FILES_MARK)
-    if mark:
-        with suppress(ValueError, TypeError):
-            function, names = json.loads(report)
-            return text, (function, names)
-    return line, None
+def _would_replace_own(path: Path, file: LeftFile) -> bool:
+    _, content, _, is_appended = file
+    if is_appended or not path.exists() or _was_saved(path):
+        return False
+    return path.stat().st_size != len(content) or path.read_bytes() != content
+
+
+def _was_saved(path: Path) -> bool:
+    """Some file systems have no nanoseconds. There, only this program's record tells."""
+    fraction_ns = path.stat().st_mtime_ns % _MILLISECOND_NS
+    return fraction_ns == _MARK_NS or (fraction_ns == 0 and path in _writers)
+
+
+def _replace(path: Path, content: bytes, is_executable: bool) -> None:
+    partial = path.with_name(f".{uuid.uuid4().hex}.part")
+    try:
+        partial.touch(0o777 if is_executable else 0o666)
+        partial.write_bytes(content)
+        partial.replace(path)
+    finally:
+        with suppress(FileNotFoundError):
+            partial.unlink()

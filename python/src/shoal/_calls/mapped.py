@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import os
 import pickle
 import re
@@ -35,6 +36,7 @@ from .._worker.control import FAILED_ROWS
 from .._worker.tables import Columns
 from .calling import Calling, check_count
 from .futures import with_inputs
+from .left_files import Destination
 from .printed import Printed
 from .raised import exception_of, explained, refusal_of
 from .reuse import identity_for_reuse
@@ -78,7 +80,7 @@ class Mapped(Answer):
         file = Blob(pickle.dumps(function.packed.wire(blobs), pickle.HIGHEST_PROTOCOL))
         told = {"name": function.name, "function": file.id, **told}
         self._work = Work("tables", head, [*blobs, file], table, told, options)
-        read = partial(MappedBatches, has_errors=told.get("on_error") == "null")
+        read = partial(MappedBatches, function=function.name, has_errors=told.get("on_error") == "null")
         super().__init__(lambda: self._ask(self._work, read), is_lazy=True, session=session)
 
     @overload  # type: ignore[override]
@@ -207,26 +209,25 @@ class Mapped(Answer):
 class MappedBatches(Batches):
     """The tables of all tasks, one after the other, in types that fit all of them."""
 
-    def __init__(self, records: Records, printed: Printed, *, has_errors: bool) -> None:
+    def __init__(self, records: Records, printed: Printed, *, function: str, has_errors: bool) -> None:
         super().__init__(records)
         self._columns = Columns()
         self._tables: deque[pa.Table] = deque()
         self._file: IO[bytes] | None = None
-        self._spilled = size = 0
-        for table in tables_of(super().__iter__(), printed):
-            try:
-                self._columns.add(table)
-            except TypeError as error:
-                raise _misfit(error) from None
-            size += table.nbytes
-            if size <= WAITING_BYTES_MAX:
-                self._tables.append(table)
-            else:
-                self._file = self._file or tempfile.TemporaryFile()  # noqa: SIM115, closed by `close`
-                pickle.dump(table, self._file, pickle.HIGHEST_PROTOCOL)
-                self._spilled += 1
-        # The summary comes behind the rows.
-        records.read(1)
+        self._spilled = self._waiting_bytes = 0
+        destination, tasks_with_files = Destination.next(), 0
+        # A job that fails may be sent again, so no file is saved before its end.
+        with tempfile.SpooledTemporaryFile(WAITING_BYTES_MAX) as files:
+            for table in tables_of(super().__iter__(), printed):
+                if pickled := (table.schema.metadata or {}).get(b"files"):
+                    files.write(base64.b64decode(pickled))
+                    tasks_with_files += 1
+                self._add(table.replace_schema_metadata(None))
+            # The summary comes behind the rows.
+            records.read(1)
+            files.seek(0)
+            for _ in range(tasks_with_files):
+                destination.save(function, pickle.load(files))
         if has_errors:
             self._columns.move_to_end(ERROR_COLUMN)
         self.schema = self._columns.schema
@@ -243,6 +244,19 @@ class MappedBatches(Batches):
         super().close()
         if self._file is not None:
             self._file.close()
+
+    def _add(self, table: pa.Table) -> None:
+        try:
+            self._columns.add(table)
+        except TypeError as error:
+            raise _misfit(error) from None
+        self._waiting_bytes += table.nbytes
+        if self._waiting_bytes <= WAITING_BYTES_MAX:
+            self._tables.append(table)
+        else:
+            self._file = self._file or tempfile.TemporaryFile()  # noqa: SIM115, closed by `close`
+            pickle.dump(table, self._file, pickle.HIGHEST_PROTOCOL)
+            self._spilled += 1
 
     def _take_tables(self) -> Iterator[pa.Table]:
         while self._tables:

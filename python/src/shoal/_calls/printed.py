@@ -17,14 +17,10 @@ from .._error import Error
 from .._transport.http import Gateway
 from .._transport.progress import CLEAR_LINE, Progress
 from .._worker.control import PRINTED_LINE
-from .._worker.wire import IMPORT_WARNING
 
 #: The log of a job is read after so many seconds, and less often the longer it runs.
 READ_SECONDS_MIN = 0.3
 READ_SECONDS_MAX = 2.0
-
-#: The warnings of imports that were shown. Each process gives the same.
-_shown_warnings: set[str] = set()
 
 
 class Printed(Progress):
@@ -105,7 +101,7 @@ class Printed(Progress):
                     gaps.remove(gap)
                     gaps += filter(None, (range(gap.start, number), range(number + 1, gap.stop)))
                     new.append(text)
-            self._write([line for line in new if not _is_repeated_warning(line)])
+            self._write(new)
 
     def _write(self, lines: list[str]) -> None:
         if lines and sys.stderr is not None:
@@ -114,11 +110,3 @@ class Printed(Progress):
                 bar = CLEAR_LINE if self._is_shown else ""
                 sys.stderr.write(bar + "".join(f"{line}\n" for line in lines))
                 sys.stderr.flush()
-
-
-def _is_repeated_warning(line: str) -> bool:
-    if not line.startswith(IMPORT_WARNING):
-        return False
-    is_known = line in _shown_warnings
-    _shown_warnings.add(line)
-    return is_known

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from .._error import Error
 
@@ -17,6 +17,8 @@ class Python:
     #: The stored lock file of its environment, and the interpreter from which peers make that.
     packages: str | None = None
     base: str | None = None
+    #: The environment variables that are sent. ``None`` stands for the program's value.
+    variables: dict[str, str | None] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         if not isinstance(self.threads, int) or self.threads < 1:

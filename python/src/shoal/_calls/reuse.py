@@ -26,11 +26,13 @@ def identity_for_reuse(function: Any, calling: Calling) -> str:
     return identity_of((calling.bind(function), options))
 
 
-def identity_files(work: Work, python: Python) -> dict[str, bytes]:
+def identity_files(work: Work, python: Python, variables: dict[str, str]) -> dict[str, bytes]:
     """The script for a job that reuses results; nothing for others."""
     if "identity" not in work.told:
         return {}
     script = f"echo {work.kind} {sys.version_info.major}.{sys.version_info.minor} {work.told['identity']}\n"
+    if variables:
+        script += f"echo {identity_of(sorted(variables.items()))}\n"
     if not (work.options.terms.packages or python.packages):
         source = (Path(__file__).parent.with_name("_worker") / "list_packages.py").read_text(encoding="utf-8")
         program = os.path.abspath(getattr(sys.modules.get("__main__"), "__file__", None) or os.devnull)

@@ -22,10 +22,12 @@ import pyarrow as pa
 from .._error import Error
 from .._job import JobHandle, send_detached
 from .._pickling.blobs import Blob, BlobStore
+from .._pickling.identity import identity_of
 from .._transport.http import Gateway
 from .._transport.records import Records
 from .._transport.submission import DEFAULT_OPTIONS, JobOptions, Submission
 from .._worker.control import REQUEST_FILE
+from .environment import environment_for
 from .printed import Printed
 from .reuse import identity_files
 
@@ -129,9 +131,10 @@ def _body_of(work: Work, session: Session, store: BlobStore | None) -> bytes:
         else:
             files[path] = blob.data if blob else b""
     program, kind = program_id(session), work.kind
+    environment = environment_for(session, is_reused="identity" in work.told)
     if work.told.get("is_class"):
         # Each run builds its own objects unless they are kept warm: a file that the constructor reads may have changed.
-        program += f"-{work.told.get('model') or uuid.uuid4().hex}"
+        program += f"-{work.told.get('model') or uuid.uuid4().hex}-{identity_of(environment['values'])}"
         # One process serves answers and saves.
         kind = "tables"
         # Files are matched in their order, and stored blobs come last: so this goes before all blobs.
@@ -141,14 +144,15 @@ def _body_of(work: Work, session: Session, store: BlobStore | None) -> bytes:
         program += f"-{uuid.uuid4().hex}"
     told = {
         "program": program,
+        "environment": environment,
         "is_stored": work.kind == "stored",
         "python": f"{sys.version_info.major}.{sys.version_info.minor}",
         "cloudpickle": cloudpickle.__version__,
         "values": paths,
         **work.told,
     }
-    fixed = _worker_files()
-    files = {**fixed, REQUEST_FILE: json.dumps(told).encode(), **identity_files(work, python), **files}
+    fixed, identity = _worker_files(), identity_files(work, python, environment["values"])
+    files = {**fixed, REQUEST_FILE: json.dumps(told).encode(), **identity, **files}
     arguments = f"{kind} {python.threads} {int(python.memory or MEMORY_BYTES_DEFAULT)}"
     request = {
         "map": f"export PYTHONHASHSEED=0; exec {shlex.quote(python.path)} -m {_MODULE} {arguments}",
@@ -177,12 +181,12 @@ def stream_of(batches: list[pa.RecordBatch]) -> bytes:
 
 
 def tables_of(answer: Iterable[pa.RecordBatch], printed: Printed) -> Iterator[pa.Table]:
-    """The tables that tasks have answered with. Shows what the functions have printed."""
+    """The tables that tasks have answered with, with their metadata. Shows what the functions have printed."""
     for batch in answer:
         for stream in batch["arrow"]:
             table = pa.ipc.open_stream(stream.as_buffer()).read_all()
             printed.take_answer(table.schema)
-            yield table.replace_schema_metadata(None)
+            yield table
     printed.end()
 
 

@@ -18,6 +18,7 @@ from .._error import Error
 from .._named_actors.handle import Address
 from .._pickling.blobs import Blob
 from .._pickling.function import Function, pack, pack_arguments
+from .._pickling.generators import packing_one_call
 from .._pickling.packed import bytes_of
 from .._pickling.packing import packing_for
 from .._transport.http import Gateway, PeersLost
@@ -29,7 +30,7 @@ from .call_options import CallOptions
 from .futures import Call, Input, await_inputs, follow, sending
 from .gathered import Gathered, Unwanted, end_call
 from .kept import KeptCall, KeptValues
-from .left_files import LeftFileWarnings
+from .left_files import Destination
 from .nested import key_for_calls, nesting_for
 from .raised import explained, refusal_of
 from .run import BLOB_FILES, Work, run, stream_of, tables_of
@@ -92,7 +93,6 @@ class Calls:
         self._idle = 0
         #: Threads that are in a callback of a future. It may wait for more calls, so they do not count as senders.
         self._in_callbacks = 0
-        self.left_files = LeftFileWarnings()
         self._slots = 1
         self._slots_until = 0.0
         #: By the id of a peer: its slots, and the jobs that were sent there for their inputs.
@@ -108,9 +108,10 @@ class Calls:
         """Sends a call soon, or once the futures that it refers to are done."""
         if nesting := self._session._nesting:
             nesting.check_child(self._options.terms)
-        with packing_for(self._session):
+        with packing_for(self._session), packing_one_call():
             packed = pack(function)
             call = (KeptCall if self._keeps else Call)(packed, pack_arguments(packed, args, kwargs))
+        call._destination = Destination.next()
         if nesting:
             nesting.note(call)
         self.send(call, KEPT_BYTES_MIN if self._keeps else None)
@@ -303,7 +304,7 @@ class Calls:
         calls = [call for task in tasks for call in task]
         for call in calls:
             call._attempts += 1
-        watch = Gathered(tasks, self._free, self.left_files)
+        watch = Gathered(tasks, self._free)
         losses = max((call._losses for call in calls), key=len).copy()
         for call in calls:
             call._losses = losses
@@ -427,8 +428,6 @@ class Calls:
             batches.append(batch_of(data))
         title = f"{tasks[0][0]._function.name} × {sum(map(len, tasks)):,}"
         told: dict[str, Any] = {"owner": self.values.owner, "key": key_for_calls(self._session._key)}
-        if self._options.reports_files:
-            told["reports_files"] = True
         if any(call._function.packed.needs_mesh() or call._arguments.needs_mesh() for task in tasks for call in task):
             told["nesting"] = nesting_for(self._session, self._options.terms, blobs)
         return Work(

@@ -106,7 +106,6 @@ class _Computation:
     def run(self) -> dict[Hashable, Any]:
         """Returns the wanted values. An exception, of a task or from Ctrl-C, cancels the tasks that are left."""
         running_max = TASKS_PER_SLOT_MAX * self._submitter._session._count_slots()
-        self._submitter._reset_warnings()
         for key, left in self._inputs_left.items():
             if not left:
                 self._make_ready(key)

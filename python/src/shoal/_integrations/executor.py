@@ -5,7 +5,6 @@ from __future__ import annotations
 import concurrent.futures
 import sys
 import threading
-import warnings
 from collections.abc import Callable
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -32,7 +31,8 @@ class Executor(concurrent.futures.Executor):
         self._pending: set[Future[Any]] = set()
         self._is_shut_down = False
         self._settings = shuffle_by_tasks()
-        submitter._reset_warnings()
+        #: Runs Dask's stores, which must write to their targets in this program.
+        self._local = concurrent.futures.ThreadPoolExecutor(thread_name_prefix="shoal-stores")
 
     @property
     def _max_workers(self) -> int:
@@ -51,13 +51,19 @@ class Executor(concurrent.futures.Executor):
 
     def submit(self, fn: Callable[..., _Result], /, *args: Any, **kwargs: Any) -> Future[_Result]:
         """See :meth:`shoal.Mesh.submit`."""
+        submit = self._submitter.submit
         if fn is getattr(sys.modules.get("dask.local"), "batch_execute_tasks", ...):
+            from .dask_config import settings_for_tasks
+
             let_ctrl_c_interrupt_waits()
-            fn, args = caller_named(fn.__name__), _adapt_dask_batch(fn, *args)
+            if _has_store(*args):
+                submit = self._local.submit
+            else:
+                fn, args = caller_named(fn.__name__), (run_with_dask_config, settings_for_tasks(), fn, *args)
         with self._turn:
             if self._is_shut_down:
                 raise RuntimeError("cannot schedule new futures after shutdown")
-            future = self._submitter.submit(fn, *args, **kwargs)
+            future = submit(fn, *args, **kwargs)
             self._pending.add(future)
         future.add_done_callback(self._pending.discard)
         return future
@@ -67,6 +73,7 @@ class Executor(concurrent.futures.Executor):
         with self._turn:
             self._is_shut_down = True
             self._settings.close()
+            self._local.shutdown(wait=False)
             pending = self._pending.copy()
         if cancel_futures:
             for future in pending:
@@ -76,13 +83,9 @@ class Executor(concurrent.futures.Executor):
             wait_for_all(pending)
 
 
-def _adapt_dask_batch(execute: Callable[..., Any], batch: list[Any]) -> tuple[Any, ...]:
-    """Returns a function and its arguments that run a batch of Dask's local scheduler with Dask's configuration."""
-    from .dask_config import settings_for_tasks
+def _has_store(batch: list[Any]) -> bool:
+    """Whether a batch of Dask's local scheduler writes to a target in this program."""
     from .dask_stores import has_local_store
 
     # Dask's multiprocessing scheduler has serialized its tasks already.
-    if any(has_local_store(*task) for _key, task, *_ in batch if isinstance(task, tuple)):
-        what = "on an executor, Dask's store writes to copies of its target, and its lock has no effect"
-        warnings.warn(f"{what}; use scheduler=mesh.dask()", RuntimeWarning, stacklevel=1)
-    return run_with_dask_config, settings_for_tasks(), execute, batch
+    return any(has_local_store(*task) for _key, task, *_ in batch if isinstance(task, tuple))

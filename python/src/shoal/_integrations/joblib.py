@@ -93,7 +93,6 @@ class ShoalBackend(AutoBatchingMixin, _SharedBackend):  # type: ignore[misc]
         self._is_aborted = False
         # The program may have changed the values since the last call.
         self._scattered.clear()
-        self._submitter._reset_warnings()
 
     def terminate(self) -> None:
         self.reset_batch_stats()

@@ -50,7 +50,8 @@ import os, sys
 
 if "{{}}.{{}}".format(*sys.version_info) != {version!r}:
     sys.exit("the actor needs Python {version}, and " + sys.executable + " is another")
-from shoal._worker.__main__ import THREADS_VARS, add_user_packages
+from shoal._worker.__main__ import add_user_packages
+from shoal._worker.control import THREADS_VARS
 
 os.environ.update(dict.fromkeys(THREADS_VARS, "{threads}"))
 if "SHOAL_CACHE" in os.environ:

@@ -53,6 +53,8 @@ class ActorContext:
         #: Within ``alarm()``, the time in UTC for which the alarm was set. It identifies one run of a schedule.
         self.alarm_time: datetime | None = None
         self._class = cls
+        #: ``None`` in the constructor.
+        self._actor: Any = None
         self._clock = clock
         self._letters: list[tuple[Address, bytes]] = []
         self._sets_alarm = False
@@ -157,11 +159,18 @@ class ActorContext:
         from .pickling import dump
 
         name = getattr(then, "__name__", then)
-        if then is not None and not (isinstance(name, str) and callable(getattr(self._class, name, None))):
-            raise Error(
-                f"then={then!r} is no method of {self._class.__name__}", "give a method, as in then=self.loaded"
-            )
+        if then is not None and not (isinstance(name, str) and self._is_own_method(then, name)):
+            what = f"then={then!r} is not a method of the actor {self._class.__name__} itself"
+            raise Error(what, "give such a method, as in then=self.loaded; it can pass the outcome on")
         return dump((name, tag, is_function))
+
+    def _is_own_method(self, then: Then, name: str) -> bool:
+        """Only the name is stored, so it must lead to the same method of the same object."""
+        of_class, owner = getattr(self._class, name, None), getattr(then, "__self__", None)
+        if isinstance(then, str) or then == of_class:
+            return callable(of_class)
+        is_actor = type(owner) is self._class if self._actor is None else owner is self._actor
+        return is_actor and callable(of_class) and getattr(owner, name) == then
 
     def _require_alarm_method(self) -> None:
         if not callable(getattr(self._class, "alarm", None)):

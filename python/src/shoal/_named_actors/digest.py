@@ -5,6 +5,7 @@ from __future__ import annotations
 import enum
 import functools
 import hashlib
+import re
 import types
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -15,7 +16,9 @@ from .._own_modules import is_installed
 #: So many classes of one code have a digest. An actor that another has made has the code of that one.
 CLASSES_MAX = 16
 
-_CONSTANTS = (bool, bytes, complex, float, int, str, type(None))
+_CONSTANTS = (bool, bytes, complex, float, int, range, str, type(None))
+#: The values of these modules are described by their ``repr``.
+_MODULES_OF_CONSTANTS = ("datetime", "decimal", "fractions", "ipaddress", "pathlib", "uuid", "zoneinfo")
 #: Attributes that tell where a class stands, or that Python adds later.
 _IGNORED = ("__doc__", "__firstlineno__", "__module__", "__slotnames__", "__annotations__", "_value2member_map_")
 
@@ -29,10 +32,13 @@ def digests_of(classes: Iterable[type], options: Any) -> list[str]:
 def _describe(value: Any, seen: set[int], names: tuple[str, ...]) -> Any:
     """Of a module, only the variables with these names count."""
     kind = type(value)
-    if kind in _CONSTANTS or kind.__module__ in ("datetime", "decimal", "fractions"):
+    if kind in _CONSTANTS or kind.__module__.partition(".")[0] in _MODULES_OF_CONSTANTS:
         return repr(value)
+    if kind is re.Pattern:
+        return value.pattern, value.flags
     if kind in (set, frozenset):
-        return sorted(repr(its) for its in value if type(its) in _CONSTANTS)
+        # The order of a set differs between runs, so no member may depend on what an earlier one has seen.
+        return sorted(str(_describe(its, set(seen), names)) for its in value)
     if kind is tuple:
         return [_describe(its, seen, names) for its in value]
     if kind is types.CodeType:

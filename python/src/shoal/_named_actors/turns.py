@@ -65,6 +65,7 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
     reply_bytes, reply_bytes_max = 0, turn["reply_bytes"]
     for at, ((call_id, kind), value) in enumerate(zip(turn["calls"], values)):
         call = context.ActorContext(turn["name"], call_id, cls, clock)
+        call._actor = actor
         if kind == "alarm":
             call.alarm_time = datetime.fromtimestamp(turn["alarm_ms"] / 1000, UTC)
         context.current = None if kind == "function" else call

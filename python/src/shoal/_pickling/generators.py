@@ -1,12 +1,18 @@
 """Random generators that go along. A copy would draw the same numbers in each call.
 
 So a generator that nobody has seeded is made anew for each call. One that was seeded goes as it is.
+
+A long NumPy seed may be the system's or the user's. The first call therefore gets such a generator as it is, and each
+later call one that is derived from its seed. That is right in both cases.
 """
 
 from __future__ import annotations
 
 import random
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any
 
 from .._worker.scope import module_variable
@@ -14,7 +20,25 @@ from .._worker.scope import module_variable
 #: numpy seeds a generator with 128 random bits. A seed with fewer than so many is the user's.
 RANDOM_SEED_BITS_MIN = 96
 
+#: The number of long seeds whose calls are counted.
+SEEDS_MAX = 100_000
+
 _WORD = 0xFFFFFFFF
+
+#: The number of calls that have got each long seed, the most recent last.
+_calls_by_seed: dict[int, int] = {}
+#: While one call is packed: its number for each long seed in it.
+_numbers_of_call: ContextVar[dict[int, int] | None] = ContextVar("numbers_of_call", default=None)
+
+
+@contextmanager
+def packing_one_call() -> Iterator[None]:
+    """Values that are packed in this block reach only one call."""
+    before = _numbers_of_call.set({})
+    try:
+        yield
+    finally:
+        _numbers_of_call.reset(before)
 
 
 def reduce_generator(value: Any) -> Any:
@@ -30,10 +54,23 @@ def reduce_generator(value: Any) -> Any:
     if value is numpy.mtrand._rand:
         return module_variable, ("numpy.random.mtrand", "_rand")
     if kind in (numpy.Generator, numpy.RandomState) and _is_unseeded(value._bit_generator):
-        return kind, (value._bit_generator,)
-    if isinstance(value, numpy.BitGenerator) and _is_unseeded(value):
-        return kind, ()
-    return NotImplemented
+        return NotImplemented if _number_of_call(value._bit_generator) == 0 else (kind, (value._bit_generator,))
+    if not isinstance(value, numpy.BitGenerator) or not _is_unseeded(value) or (number := _number_of_call(value)) == 0:
+        return NotImplemented
+    # No generator from `spawn` has this key.
+    return kind, () if number is None else (numpy.SeedSequence(value._seed_seq.entropy, spawn_key=(_WORD, number)),)
+
+
+def _number_of_call(bits: Any) -> int | None:
+    """The number of earlier calls with this seed. ``None`` if many calls may load the pickle."""
+    # The same seed in another generator starts again, as it does in the program.
+    numbers, seed = _numbers_of_call.get(), hash((id(bits), bits._seed_seq.entropy))
+    if numbers is not None and seed not in numbers:
+        numbers[seed] = _calls_by_seed.pop(seed, 0)
+        _calls_by_seed[seed] = numbers[seed] + 1
+        if len(_calls_by_seed) > SEEDS_MAX:
+            del _calls_by_seed[next(iter(_calls_by_seed))]
+    return None if numbers is None else numbers[seed]
 
 
 def _is_unseeded(bits: Any) -> bool:

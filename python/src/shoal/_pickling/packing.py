@@ -36,7 +36,7 @@ from .._worker.log_levels import LogLevels, WithLogLevels
 from .._worker.outcomes import name_class, reduce_exception, reduce_member
 from .blobs import BLOB_BYTES_MIN, Blob, RecentBlobs
 from .generators import reduce_generator
-from .memory_maps import warn_of_memory_maps, writable_file_of
+from .memory_maps import reduce_memory_map
 from .packed import Packed
 from .sources import Bundle, ModuleVersion, bundle_of
 
@@ -105,7 +105,6 @@ def pack_value(
         elif bundle := bundle_of(packer.module_names, by_value if imports else own_modules()):
             packed = packed._replace(bundle=bundle, handed_out=_pack_handed_out(bundle, recent, packer.variables))
         recent.forget_old(but=sum(isinstance(part, Blob) for part in packed.parts()) or 1)
-    warn_of_memory_maps(packer.mapped_files)
     return packed
 
 
@@ -260,8 +259,6 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
         self.module_names: set[str] = set()
         #: The variables that it has taken, and those that it leaves to another pickle.
         self.variables: set[_Variable] = set()
-        #: The files of the writable memory maps that it has copied.
-        self.mapped_files: set[str] = set()
         self._left_out = left_out
         self._withheld = withheld
 
@@ -317,9 +314,7 @@ class _Packer(cloudpickle.CloudPickler):  # type: ignore[misc]
             return nested.mesh_of_call, (value._state.text,)
         if is_disk_store(kind):
             raise _Unsendable(DISK_SHUFFLE, DISK_SHUFFLE_HINT)
-        if file := writable_file_of(value):
-            self.mapped_files.add(file)
-        return reduce_generator(value)
+        return reduce_memory_map(value) or reduce_generator(value)
 
     def _reduce_function(self, function: Any) -> Any:
         if is_group_hash(function) and submitting.get() is not None:

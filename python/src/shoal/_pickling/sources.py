@@ -16,6 +16,7 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from .._error import Error
 from .._own_modules import imports_of_code, is_installed, own_modules, variables_of
 from .._worker.wire import Source
 from .blobs import BLOB_BYTES_MIN, Blob
@@ -77,8 +78,10 @@ class ModuleVersion:
                 self.imports = imports_of_code(code, module.__package__)
                 self.statements, self.handed_out = statements_of(tree), handed_out_names(tree)
                 return
-        what = f"{spec.origin} has changed since it was imported, so the peers do not import it"
-        warnings.warn(f"{what}, and lack what its import sets up; reload it, or start again", stacklevel=1)
+        raise Error(
+            f"{spec.origin} has changed since it was imported, so the peers cannot repeat its import",
+            f"start the program again, or call importlib.reload({module.__name__})",
+        )
 
 
 class Bundle(NamedTuple):

@@ -25,7 +25,18 @@ from .secrets import SecretFinder
 PICKLE_BYTES_MAX = 512 << 10
 
 #: The modules of the worker that restore a function. Each imports only earlier ones.
-_LOADER = ("wire", "outcomes", "classes", "module_table", "import_guard", "context", "imports", "scope", "registered")
+_LOADER = (
+    "wire",
+    "refusal",
+    "outcomes",
+    "classes",
+    "module_table",
+    "import_guard",
+    "context",
+    "imports",
+    "scope",
+    "registered",
+)
 _HINT = "register a class, and load or open what it needs in __init__"
 
 #: Peers keep a process for each source. With an id of its own, a function that is registered again is built again.

@@ -47,7 +47,25 @@ class InterruptibleFuture(Future[Any]):
         """Waits without blocking the event loop. Cancelling the waiting task cancels the future."""
         import asyncio
 
-        return asyncio.wrap_future(self).__await__()
+        awaited: Future[Any] = Future()
+
+        def pass_on(_: object) -> None:
+            if self.cancelled():
+                awaited.cancel()
+            elif awaited.set_running_or_notify_cancel():
+                awaited.set_result(None)
+
+        async def wait() -> Any:
+            # An asyncio future cannot hold `StopIteration`. A coroutine turns it into a `RuntimeError`.
+            try:
+                await asyncio.wrap_future(awaited)
+            except asyncio.CancelledError:
+                self.cancel()
+                raise
+            return self.result()
+
+        self.add_done_callback(pass_on)
+        return wait().__await__()
 
     def _wait_in_steps(self, timeout: float | None) -> None:
         deadline = time.monotonic() + (float("inf") if timeout is None else timeout)

@@ -13,19 +13,8 @@ import site
 import sys
 from contextlib import suppress
 
-from .control import FAILED
+from .control import FAILED, THREADS_VARS
 from .refusal import Refusal
-
-#: By these, numerical libraries are told how many threads to start. Each would take all cores.
-THREADS_VARS = (
-    "BLIS_NUM_THREADS",
-    "MKL_NUM_THREADS",
-    "NUMEXPR_NUM_THREADS",
-    "OMP_NUM_THREADS",
-    "OPENBLAS_NUM_THREADS",
-    "POLARS_MAX_THREADS",
-    "VECLIB_MAXIMUM_THREADS",
-)
 
 
 def main() -> None:

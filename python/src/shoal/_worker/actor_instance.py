@@ -14,7 +14,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Callable
 
-from . import classes, log_levels, scope  # noqa: F401, pickles name their hooks
+from . import classes, environment, log_levels, scope  # noqa: F401, pickles name their hooks
 from .actor_exit import flushing_files, run_exit_handlers
 from .control import Outcome
 from .outcomes import dump, dump_raised
@@ -46,7 +46,8 @@ class Instance:
 
     def call(self, target: Any, arguments: Wire) -> tuple[Outcome, bytes]:
         try:
-            value = (self._call_method if self.is_built else self._build)(target, arguments)
+            with environment.checked_reads():
+                value = (self._call_method if self.is_built else self._build)(target, arguments)
             outcome = Outcome.VALUE, dump(value, self._scope.sentinels)
         except Refusal as refusal:
             outcome = Outcome.REFUSED, dump(refusal.args)
@@ -112,6 +113,8 @@ class Instance:
     def _load(self, wire: Wire, what: str) -> Any:
         try:
             return self._scope.load(wire)
+        except Refusal:
+            raise
         except ModuleNotFoundError as missing:
             raise Refusal.without(missing) from None
         except Exception as error:  # noqa: BLE001, a pickle can raise anything

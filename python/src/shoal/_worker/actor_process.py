@@ -14,8 +14,9 @@ import tempfile
 import traceback
 from typing import Any, BinaryIO
 
-from .__main__ import THREADS_VARS, add_user_packages
-from .control import CALL, MESSAGE_HEAD, PRINTED, Outcome
+from .__main__ import add_user_packages
+from .control import CALL, MESSAGE_HEAD, PRINTED, THREADS_VARS, Outcome
+from .environment import Environment, adopt
 from .refusal import Refusal
 
 #: The most that a pipe holds.
@@ -24,7 +25,8 @@ PIPE_BYTES_MAX = 1 << 20
 CHECK_SECONDS = 0.2
 
 
-def main(calls: BinaryIO, version: str, threads: int) -> None:
+def main(calls: BinaryIO, version: str, threads: int, environment: Environment) -> None:
+    adopt(environment)
     os.environ.update(dict.fromkeys(THREADS_VARS, str(threads)))
     if cache := os.environ.get("SHOAL_CACHE"):
         os.environ.setdefault("XDG_CACHE_HOME", cache)

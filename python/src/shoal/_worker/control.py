@@ -12,6 +12,17 @@ REQUEST_FILE = "shoal-request"
 #: The group and name of the counter for rows that ``on_error`` passes over.
 FAILED_ROWS = ("map", "failed rows")
 
+#: By these, numerical libraries are told how many threads to start. Each would take all cores.
+THREADS_VARS = (
+    "BLIS_NUM_THREADS",
+    "MKL_NUM_THREADS",
+    "NUMEXPR_NUM_THREADS",
+    "OMP_NUM_THREADS",
+    "OPENBLAS_NUM_THREADS",
+    "POLARS_MAX_THREADS",
+    "VECLIB_MAXIMUM_THREADS",
+)
+
 #: Lines of the supervisor: read and do a task; answer it, with the metadata that follows as JSON.
 TASK, ANSWER = b"t", b"a"
 #: Letters of a runner: it has read its calls; it has done as told; it has spooled an error that ends the job.
@@ -51,6 +62,8 @@ class Outcome(IntEnum):
     KEPT = 6
     #: The name of a kept value that it needs and cannot get. It has not begun.
     LOST = 7
+    #: It has returned and left files: those, and the kind and the pickle of its outcome.
+    WITH_FILES = 8
 
 
 def outcomes_in(data: memoryview) -> Iterator[tuple[int, float, memoryview]]:

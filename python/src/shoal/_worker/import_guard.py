@@ -29,7 +29,7 @@ _guarded: list[tuple[Collection[str], tuple[str, ...]]] = []
 def guard_files(modules: Collection[str]) -> Iterator[None]:
     """Lets the top level of these modules change only the files of this process. It does not see compiled code."""
     _install_hook()
-    folders = filter(None, (tempfile.gettempdir(), os.environ.get("SHOAL_CACHE"), "/dev", "/proc"))
+    folders = filter(None, (tempfile.gettempdir(), *map(os.environ.get, ("HOME", "SHOAL_CACHE")), "/dev", "/proc"))
     _guarded.append((modules, tuple(os.path.join(os.path.realpath(its), "") for its in folders)))
     try:
         yield

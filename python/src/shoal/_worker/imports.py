@@ -24,10 +24,13 @@ from typing import Any
 from .context import Settings, apply_settings, changed_settings, settings_now
 from .import_guard import guard_files
 from .module_table import ModuleTable, SourceFinder, run_source
-from .wire import IMPORT_WARNING, Source
+from .refusal import Refusal
+from .wire import Source
 
 #: Lists of sources that are kept unpickled.
 BUNDLES_MAX = 64
+
+_GUARD_HINT = "move that statement into a function, or below: if __name__ == '__main__'"
 
 #: The modules that a value needs, by name: an id of the version, and the source unless it cannot be imported.
 Sources = dict[str, tuple[str, "Source | None"]]
@@ -74,8 +77,8 @@ class ImportedModule:
         self.variables, self._definitions = dict(vars(self.module)), None
 
 
-#: By the id of a version: its module, or ``None`` if it cannot be imported here.
-attempted: dict[str, ImportedModule | None] = {}
+#: The modules that this process has imported, by the id of their version.
+imported_versions: dict[str, ImportedModule] = {}
 
 
 @functools.lru_cache(maxsize=BUNDLES_MAX)
@@ -86,8 +89,8 @@ def read_bundle(pickled: bytes) -> tuple[tuple[str, ...], Sources]:
 
 
 def import_modules(names: Iterable[str], sources: Sources) -> dict[str, ImportedModule]:
-    """Imports those that this process has not tried yet. Returns all of the sources that are imported."""
-    missing = [name for name in names if sources[name][1] is not None and sources[name][0] not in attempted]
+    """Imports those that this process lacks, or raises a refusal. Returns all of the sources that are imported."""
+    missing = [name for name in names if sources[name][1] is not None and sources[name][0] not in imported_versions]
     if missing:
         _Importer(sources).run(missing)
     return _imported_of(sources)
@@ -99,20 +102,26 @@ class _Importer(SourceFinder):
     def __init__(self, sources: Sources) -> None:
         self._sources = sources
         self._table = ModuleTable()
+        #: The first module whose import has failed, even if another has caught that, and its exception.
+        self._failure: tuple[str, BaseException] | None = None
 
     def run(self, names: list[str]) -> None:
         with ExitStack() as undo:
             self._prepare(undo)
+            before = set(imported_versions)
             for name in names:
                 try:
                     importlib.import_module(name)
                 except BaseException as error:  # noqa: BLE001, a script may even exit
-                    attempted[self._sources[name][0]] = None
-                    why = " ".join(f"{type(error).__name__}: {error}".split())
-                    what = "its functions and variables go along, but what its import sets up may be missing"
-                    print(f"{IMPORT_WARNING} '{name}' ({why}): {what}", file=sys.stderr)
+                    self._failure = self._failure or (name, error)
+                    break
             for imported in _imported_of(self._sources).values():
                 imported.note_variables()
+        if self._failure:
+            # An import that has caught the failure has not done what it did in the program.
+            for version in imported_versions.keys() - before:
+                del imported_versions[version]
+            raise _refusal(*self._failure)
 
     def _prepare(self, undo: ExitStack) -> None:
         undo.callback(self._table.restore)
@@ -136,8 +145,8 @@ class _Importer(SourceFinder):
         """As a finder of ``sys.meta_path``."""
         if name not in self._sources:
             return None
-        version, source = self._sources[name]
-        if source is None or version in attempted:
+        source = self._sources[name][1]
+        if source is None:
             raise ImportError(f"it needs '{name}', which is not imported here")
         return self.spec_of(name, is_package=source[2])
 
@@ -150,15 +159,28 @@ class _Importer(SourceFinder):
         # Compilers such as Numba's and PyTorch's read the source of what they decorate.
         with suppress(SyntaxError, ValueError):
             linecache.cache[file] = len(text), None, importlib.util.decode_source(text).splitlines(keepends=True), file
-        attempted[version] = None
         self._table.add(name, module)
-        run_source(module, file, text)
+        try:
+            run_source(module, file, text)
+        except BaseException as error:
+            self._failure = self._failure or (name, error)
+            raise
         changed = {key: os.environ.get(key) for key in {*before, *os.environ} if os.environ.get(key) != before.get(key)}
-        attempted[version] = ImportedModule(module, changed, changed_settings(settings))
+        imported_versions[version] = ImportedModule(module, changed, changed_settings(settings))
+
+
+def _refusal(name: str, error: BaseException) -> Refusal:
+    if isinstance(error, Refusal):
+        return error
+    remedy = Refusal.without(error).args[1] if isinstance(error, ModuleNotFoundError) else _GUARD_HINT
+    return Refusal(
+        f"a peer cannot import your module '{name}': {type(error).__name__}: {error}",
+        f"{remedy}; if the work needs nothing that the import sets up: cloudpickle.register_pickle_by_value({name})",
+    )
 
 
 def _imported_of(sources: Sources) -> dict[str, ImportedModule]:
-    found = [(name, its) for name, (version, _) in sources.items() if (its := attempted.get(version))]
+    found = [(name, its) for name, (version, _) in sources.items() if (its := imported_versions.get(version))]
     return dict(sorted(found, key=lambda pair: pair[1].number))
 
 

@@ -1,53 +1,133 @@
-"""Reports the files that a call leaves in its temporary folders, which the peer deletes."""
+"""Collects the files that work leaves in its working directory, for the program to save."""
 
 from __future__ import annotations
 
-import itertools
-import json
+import builtins
+import io
 import os
+import stat
 from collections.abc import Iterator
 from contextlib import suppress
+from typing import Any
 
-#: Marks a report among the printed lines. JSON follows: the function's name, and the names of the files.
-LEFT_FILES_MARK = "shoal: left files: "
-#: The maximum number of files in one report.
+from .refusal import Refusal
+
+#: The most files that one call or task may leave, and their most bytes together.
+FILES_MAX = 10_000
+CALL_BYTES_MAX = 256 << 20
+#: A task's files travel in the metadata of its table, of which a peer takes 64 MiB.
+TASK_BYTES_MAX = 32 << 20
+#: An error names at most so many files.
 NAMES_MAX = 3
 
-#: The home folder is also ``TMPDIR``. Names with these prefixes are caches and temporary files.
-_TEMPORARY_PREFIXES = (".", "tmp", "imports-", "pymp-", "joblib_", "torchinductor_")
+#: A relative path, the content, whether it is executable, and whether the content is to be appended.
+LeftFile = tuple[str, bytes, bool, bool]
+
+#: Libraries download to these folders of the home folder.
+_DOWNLOAD_FOLDERS = frozenset({"gensim-data", "nltk_data", "scikit_learn_data", "tensorflow_datasets"})
+_ELSEWHERE = "write results to a URL or a shared file system, and scratch files to TMPDIR"
 
 
 class LeftFiles:
-    """Finds the files of one call. Create it before the call, when the working directory is empty."""
+    """Finds the visible, regular files that have appeared or changed in a working directory below the home folder."""
 
-    def __init__(self, working_directory: str) -> None:
-        self._working_directory = working_directory
-        self._home = os.path.dirname(working_directory)
-        self._known = _names_in(self._home)
+    def __init__(self, folder: str) -> None:
+        self._folder = os.path.realpath(folder)
+        self._home = os.path.dirname(self._folder)
+        self._home_names = set(os.listdir(self._home))
+        #: The size and modification time of the files that the program has, or that belong to a mapped object.
+        self._known: dict[str, tuple[int, int]] = {}
+        self._own: set[str] = set()
+        self._open = builtins.open = io.open = _NotingOpen()
 
-    def report(self, function: str) -> None:
-        """Prints a line for the program if the call has left files."""
-        if names := list(itertools.islice(self._find(), NAMES_MAX)):
-            with suppress(OSError):
-                os.write(2, f"{LEFT_FILES_MARK}{json.dumps([function, names])}\n".encode())
+    def collect(self, bytes_max: int) -> list[LeftFile]:
+        """Reads the new files. Raises a refusal if they are too large, or lie in the home folder."""
+        if beside := self._take_from_home():
+            what = f"files in the home folder of a peer's process would be deleted: {name_some(beside)}"
+            raise Refusal(what, "write results under a relative name, and downloads to SHOAL_CACHE")
+        found = {path: its for path, its in _files_in(self._folder) if path not in self._own}
+        changed = {path: its for path, its in found.items() if self._known.get(path) != _stamp_of(its)}
+        if len(changed) > FILES_MAX or sum(its.st_size for its in changed.values()) > bytes_max:
+            largest = sorted(changed, key=lambda path: -changed[path].st_size)
+            names = name_some(list(map(self._name_of, largest)))
+            limit = f"{FILES_MAX:,} files or {bytes_max >> 20} MiB"
+            raise Refusal(f"the files that the work wrote exceed {limit}: {names}", _ELSEWHERE)
+        files = [self._read(path, status) for path, status in sorted(changed.items())]
+        self._known = {path: _stamp_of(its) for path, its in found.items()}
+        self._open.appends.clear()
+        return files
 
-    def _find(self) -> Iterator[str]:
-        for path in _files_at(self._working_directory):
-            yield os.path.relpath(path, self._working_directory)
-        for name in sorted(_names_in(self._home) - self._known):
-            if not name.startswith(_TEMPORARY_PREFIXES):
-                for path in _files_at(os.path.join(self._home, name)):
-                    yield os.path.join("~", os.path.relpath(path, self._home))
+    def refuse_any(self) -> None:
+        """For work whose answer has no room for files."""
+        if files := self.collect(TASK_BYTES_MAX):
+            what = f"save stores only rows, so these files would be deleted: {name_some([its[0] for its in files])}"
+            raise Refusal(what, _ELSEWHERE)
+
+    def keep_for_object(self) -> None:
+        """Leaves the present files to the mapped object whose constructor has made them."""
+        self._own = {path for path, _ in _files_in(self._folder)}
+        self._home_names = set(os.listdir(self._home))
+
+    def forget(self, *, has_failed: bool) -> None:
+        """Call it when the working directory is emptied."""
+        if has_failed:
+            self._take_from_home()
+        self._known.clear()
+        self._open.appends.clear()
+
+    def _read(self, path: str, status: os.stat_result) -> LeftFile:
+        is_appended = self._open.appends.get(path, False)
+        with open(path, "rb") as file:
+            file.seek(self._known.get(path, (0, 0))[0] if is_appended else 0)
+            return self._name_of(path), file.read(), bool(status.st_mode & stat.S_IXUSR), is_appended
+
+    def _name_of(self, path: str) -> str:
+        return os.path.relpath(path, self._folder)
+
+    def _take_from_home(self) -> list[str]:
+        """Removes those files, so that they fail no later call."""
+        names = set(os.listdir(self._home)) - self._home_names - _DOWNLOAD_FOLDERS
+        new = [path for path, _ in _files_in(self._home, names)] if names else []
+        for path in new:
+            os.unlink(path)
+        return [os.path.join("~", os.path.relpath(path, self._home)) for path in sorted(new)]
 
 
-def _names_in(folder: str) -> set[str]:
-    with suppress(OSError):
-        return set(os.listdir(folder))
-    return set()
+def name_some(names: list[str]) -> str:
+    more = f" and {len(names) - NAMES_MAX:,} more" if len(names) > NAMES_MAX else ""
+    return ", ".join(names[:NAMES_MAX]) + more
 
 
-def _files_at(path: str) -> Iterator[str]:
-    if os.path.isfile(path):
-        yield path
-    for folder, _, names in os.walk(path):
-        yield from (os.path.join(folder, name) for name in sorted(names))
+class _NotingOpen:
+    """Stands in for ``open``, and notes which files are only appended to. An audit hook would slow every ``id()``."""
+
+    def __init__(self) -> None:
+        self.__wrapped__ = open
+        self.__module__ = "builtins"
+        self.__name__ = self.__qualname__ = "open"
+        self.appends: dict[str, bool] = {}
+
+    def __call__(self, file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> Any:
+        opened = self.__wrapped__(file, mode, *args, **kwargs)
+        if not isinstance(file, int) and set(mode) & set("awx"):
+            path = os.path.realpath(os.fsdecode(file))
+            self.appends[path] = "a" in mode and self.appends.get(path, True)
+        return opened
+
+    def __reduce__(self) -> str:
+        return "open"
+
+
+def _files_in(folder: str, names: set[str] | None = None) -> Iterator[tuple[str, os.stat_result]]:
+    with suppress(FileNotFoundError, NotADirectoryError), os.scandir(folder) as entries:
+        for entry in entries:
+            if entry.name.startswith(".") or (names is not None and entry.name not in names):
+                continue
+            if entry.is_dir(follow_symlinks=False):
+                yield from _files_in(entry.path)
+            elif entry.is_file(follow_symlinks=False):
+                yield entry.path, entry.stat()
+
+
+def _stamp_of(status: os.stat_result) -> tuple[int, int]:
+    return status.st_size, status.st_mtime_ns

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from typing import Any
 
-from .imports import attempted
+from .imports import imported_versions
 from .wire import hook
 
 #: The name and level of each logger that has a level.
@@ -40,10 +40,10 @@ class WithLogLevels:
 def set_log_levels(value: Any, levels: LogLevels) -> Any:
     """Sets the levels, and returns the value. Records without a handler are printed."""
     global _applied, _imports
-    if (levels, len(attempted)) != (_applied, _imports):
+    if (levels, len(imported_versions)) != (_applied, _imports):
         for name, level in {**dict.fromkeys(dict(_applied), logging.NOTSET), **dict(levels)}.items():
             logging.getLogger(name).setLevel(level)
         if logging.lastResort is not None:
             logging.lastResort.setLevel(logging.NOTSET)
-        _applied, _imports = levels, len(attempted)
+        _applied, _imports = levels, len(imported_versions)
     return value

@@ -9,6 +9,9 @@ import sys
 import types
 from typing import Any
 
+#: The names of all modules of the program that this process has had.
+own_module_names = {"__main__"}
+
 
 class ModuleTable:
     """Changes to ``sys.modules`` that can be undone."""
@@ -33,6 +36,7 @@ class ModuleTable:
     def add(self, name: str, module: types.ModuleType) -> bool:
         """Lets a module be imported, unless it would hide a package that is not claimed. Returns whether it can."""
         top = name.partition(".")[0]
+        own_module_names.add(name)
         if name == "__main__":
             self._hidden.setdefault(name, sys.modules[name])
         elif top not in self.claimed and _installed_spec(top) is not None:

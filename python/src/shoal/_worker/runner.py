@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextvars
 import faulthandler
 import json
@@ -22,7 +23,8 @@ from . import classes, dask_groups, dask_tasks, kept, log_levels, nested  # noqa
 from .batches import BatchCalls, cut
 from .context import copy_of_context
 from .control import ANSWER, BEGUN, CALLS_SECONDS_MAX, DONE, FAILED, OUTCOME_HEAD, REQUEST_FILE, Outcome
-from .left_files import LeftFiles
+from .environment import checked_reads
+from .left_files import CALL_BYTES_MAX, TASK_BYTES_MAX, LeftFile, LeftFiles
 from .outcomes import dump, dump_raised, raised_lines
 from .refusal import Refusal
 from .results import table_of_result
@@ -54,6 +56,9 @@ class Runner:
         self._context = contextvars.Context()
         self._call_folder = os.path.expanduser("~/work")
         self._surroundings = Surroundings(self._call_folder)
+        self._left_files = LeftFiles(self._call_folder)
+        #: The files that the function has left for the current table.
+        self._files: list[LeftFile] = []
         faulthandler.enable(2)
         nested.share_worker()
 
@@ -73,6 +78,7 @@ class Runner:
         values = self._request["values"].items()
         self._paths = {value: os.path.join(self._worker_folder, path) for value, path in values}
         kept.request = self._request
+        self._surroundings.use_environment(self._request["environment"])
         if nesting := self._request.get("nesting"):
             nested.install_package(nesting["digest"], self._paths[nesting["package"]])
         with pa.ipc.open_stream(self._source) as batches:
@@ -93,7 +99,8 @@ class Runner:
         else:
             rows = max(table.num_rows * BATCH_BYTES_TARGET // max(table.nbytes, 1), 1)
             schema, batches = table.schema, table.to_batches(rows)
-        with pa.ipc.new_stream(self._sink, schema.with_metadata(metadata or {})) as writer:
+        files, self._files = {"files": base64.b64encode(pickle.dumps(self._files))} if self._files else {}, []
+        with pa.ipc.new_stream(self._sink, schema.with_metadata({**(metadata or {}), **files})) as writer:
             for batch in batches:
                 writer.write_batch(batch)
         self._sink.flush()
@@ -113,28 +120,29 @@ class Runner:
         until = None
         for name, function, arguments, kept_bytes_min in calls:
             began = shared_clock()
-            left_files = LeftFiles(self._call_folder) if self._request.get("reports_files") else None
             with Scope(self._paths) as scope:
                 try:
-                    call = self._load(scope, name, function, arguments)
-                    if until is None:
-                        # What the first one imports says nothing of how long calls take.
-                        began = shared_clock()
-                        until = began + CALLS_SECONDS_MAX
-                        if len(calls) > 1:
-                            self._write_outcome(Outcome.DEADLINE, until, b"%d" % task)
-                    kind, data = _outcome_of(self._call(call), scope, kept_bytes_min)
+                    with checked_reads():
+                        call = self._load(scope, name, function, arguments)
+                        if until is None:
+                            # What the first one imports says nothing of how long calls take.
+                            began = shared_clock()
+                            until = began + CALLS_SECONDS_MAX
+                            if len(calls) > 1:
+                                self._write_outcome(Outcome.DEADLINE, until, b"%d" % task)
+                        kind, data = _outcome_of(self._call(call), scope, kept_bytes_min)
+                    if files := self._left_files.collect(CALL_BYTES_MAX):
+                        kind, data = Outcome.WITH_FILES, pickle.dumps((files, int(kind), data))
                 except kept.ValueLost as lost:
                     kind, data = Outcome.LOST, dump(lost.args[0])
                 except Refusal as refusal:
                     kind, data = Outcome.REFUSED, dump(refusal.args)
                 except BaseException as error:  # noqa: BLE001, it is the outcome
+                    scope.explain(error)
                     kind, data = Outcome.RAISED, dump_raised(error)
                 nested.end_call(has_returned=False)
                 call = None
-            if left_files is not None:
-                left_files.report(name)
-            self._tidy()
+            self._tidy(has_failed=kind in (Outcome.LOST, Outcome.REFUSED, Outcome.RAISED))
             self._write_outcome(kind, shared_clock() - began, data)
             until = until or began + CALLS_SECONDS_MAX
             if shared_clock() > until:
@@ -150,12 +158,17 @@ class Runner:
         failure = None
         with ExitStack() as task:
             try:
-                self._table = self._table_for(self._function(task), batches)
+                with checked_reads():
+                    self._table = self._table_for(self._function(task), batches)
+                if self._request["is_stored"]:
+                    self._left_files.refuse_any()
+                else:
+                    self._files = self._left_files.collect(TASK_BYTES_MAX)
             except Refusal as refusal:
                 failure = str(refusal)
             except BaseException as error:  # noqa: BLE001, it is told
                 failure = raised_lines(error)
-        self._tidy()
+        self._tidy(has_failed=failure is not None)
         if failure is not None:
             self._spool.write(failure.encode(errors="backslashreplace"))
         self._spool.flush()
@@ -175,6 +188,7 @@ class Runner:
             # An import may have seeded all processes alike.
             self._surroundings.reseed()
             self._instance = self._call(function)
+            self._left_files.keep_for_object()
             # Its modules stay with it.
             task.pop_all()
         return self._instance
@@ -218,7 +232,7 @@ class Runner:
             what = "the function"
             # It comes last, so its variables replace those of values that were packed earlier.
             return partial(load(function), *args, **kwargs)
-        except kept.ValueLost:
+        except (kept.ValueLost, Refusal):
             raise
         except ModuleNotFoundError as missing:
             raise Refusal.without(missing) from None
@@ -249,7 +263,7 @@ class Runner:
             return self._loop.run_until_complete(value)
         return value
 
-    def _tidy(self) -> None:
+    def _tidy(self, *, has_failed: bool) -> None:
         if os.getpid() != self._pid:
             # A fork that the function has made, and has not ended.
             os._exit(0)
@@ -259,6 +273,7 @@ class Runner:
                 sys.stdout.flush()
                 sys.stderr.flush()
             return
+        self._left_files.forget(has_failed=has_failed)
         self._surroundings.restore()
         garbage.collect()
 

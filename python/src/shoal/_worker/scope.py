@@ -80,6 +80,8 @@ class Scope(SourceFinder):
         #: For calls that this one makes: the bundles that it has got, and the last variables for their imports.
         self.bundles: list[tuple[tuple[str, ...], Sources]] = []
         self.handed_out: Wire | None = None
+        #: The files of the writable memory maps of which it has read-only copies.
+        self.mapped_files: set[str] = set()
         #: What is being loaded, the values of its futures, and how many caches it had so far.
         self.loading: Wire = b""
         self.inputs: list[Any] = []
@@ -97,6 +99,14 @@ class Scope(SourceFinder):
         for imported in self.borrowed:
             imported.give_back()
         self.modules, self.inputs, self.borrowed = {}, [], []
+
+    def explain(self, error: BaseException) -> None:
+        """Adds a note to an exception that a write to the copy of a memory map may have caused."""
+        if self.mapped_files and isinstance(error, ValueError):
+            error.add_note(
+                f"This call has a read-only copy of the numpy.memmap of {', '.join(sorted(self.mapped_files))}, "
+                "because its writes could not reach that file. Return the values, and write them in your program."
+            )
 
     def wire(self, value: str) -> Wire:
         """A value that went along as a file."""
@@ -350,6 +360,14 @@ def sentinel(identity: int, kind: type) -> Any:
 def module_variable(module: str, name: str) -> Any:
     """A variable of an installed module, such as the generator behind the functions of ``random``."""
     return getattr(importlib.import_module(module), name)
+
+
+@hook
+def read_only_copy(array: Any, file: str) -> Any:
+    """The copy of a writable memory map."""
+    _current.mapped_files.add(file)
+    array.flags.writeable = False
+    return array
 
 
 @hook

@@ -115,6 +115,8 @@ class RunnerProcess:
 
     def __init__(self, kind: str, defaults: dict[str, str], *descriptors: int) -> None:
         self._folder = tempfile.mkdtemp(prefix="program-", dir=os.getcwd())
+        scratch = os.path.join(self._folder, "tmp")
+        os.mkdir(scratch)
         self._control, its_control = socket.socketpair()
         self._output, its_output = os.pipe()
         os.set_blocking(self._output, False)
@@ -126,7 +128,7 @@ class RunnerProcess:
             stdout=its_output,
             stderr=its_output,
             pass_fds=descriptors,
-            env={**defaults, **os.environ, "HOME": self._folder, "TMPDIR": self._folder},
+            env={**defaults, **os.environ, "HOME": self._folder, "TMPDIR": scratch},
         )
         its_control.close()
         os.close(its_output)

@@ -11,13 +11,17 @@ import sys
 from contextlib import suppress
 from typing import TextIO
 
+from .environment import Environment, adopt
+
 
 class Surroundings:
     """The environment, the working directory, the standard streams, and the shared random generators."""
 
     def __init__(self, folder: str) -> None:
         self._folder = folder
-        self._environment = dict(os.environ)
+        self._inherited = dict(os.environ)
+        self._adopted: Environment | None = None
+        self._environment = self._inherited
         # The same as bytes, which are compared much faster.
         self._raw_environment = dict(posix.environ)
         self._streams = [_stream(1), _stream(2)]
@@ -25,6 +29,14 @@ class Surroundings:
         self._seeds = itertools.count(int.from_bytes(os.urandom(16), "little"))
         self._empty_folder()
         self.restore()
+
+    def use_environment(self, environment: Environment) -> None:
+        """Gives the following calls the program's variables."""
+        if environment != self._adopted:
+            os.environ.clear()
+            os.environ.update(self._inherited)
+            adopt(environment)
+            self._adopted, self._environment, self._raw_environment = environment, dict(os.environ), dict(posix.environ)
 
     def reseed(self) -> None:
         """Seeds the generators anew: an earlier call may have seeded them."""
@@ -57,7 +69,7 @@ class Surroundings:
 
     def _empty_folder(self) -> None:
         # Once it has another name, files that cannot be removed are out of the way.
-        used = f"{self._folder}-{os.urandom(8).hex()}"
+        used = os.path.join(os.path.dirname(self._folder), f".used-{os.urandom(8).hex()}")
         with suppress(OSError):
             os.rename(self._folder, used)
         shutil.rmtree(used, ignore_errors=True)

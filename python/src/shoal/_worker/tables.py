@@ -111,11 +111,6 @@ def _of_columns(columns: dict[str, Any]) -> pa.Table:
     """Series of pandas are matched by their index, as in a frame. All else is matched by position."""
     series = {name: its for name, its in columns.items() if is_instance(its, "pandas", "Series")}
     index: Any = next((its.index for its in series.values()), None)
-    differ = any(not its.index.equals(index) and _places_of(index, its) is None for its in series.values())
-    if differ and all(len(its) == len(index) for its in series.values()):
-        # Row numbers that differ are no labels, as in a filtered column beside `Series(predictions)`.
-        series = {name: its for name, its in series.items() if not _has_row_numbers(its)}
-        index = next((its.index for its in series.values()), None)
     for name, its in series.items():
         if not its.index.equals(index):
             places = _places_of(index, its)
@@ -135,10 +130,6 @@ def _places_of(index: Any, series: Any) -> Any:
         return None
     places = series.index.get_indexer(index)
     return None if (places < 0).any() else places
-
-
-def _has_row_numbers(series: Any) -> bool:
-    return series.index.name is None and series.index.dtype.kind == "i"
 
 
 def _as_column(values: Any) -> Any:

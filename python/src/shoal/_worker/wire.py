@@ -18,9 +18,6 @@ Wire = Union[bytes, tuple[Part, tuple[Part, ...], tuple["Wire", ...], Optional[P
 #: An own module: its file, its text, and whether it is a package.
 Source = tuple[str, bytes, bool]
 
-#: A process prints a line that begins so, and the program shows it once.
-IMPORT_WARNING = "warning: a peer cannot import"
-
 
 def batch_of(data: bytes | memoryview) -> pa.RecordBatch:
     """Bytes of calls or outcomes as a batch. ``pa.array`` would copy them, and import pandas."""

@@ -1,0 +1,69 @@
+"""The environment variables of the program, as far as its work gets them."""
+
+from __future__ import annotations
+
+import os
+import sys
+import types
+from typing import Any, TypedDict
+
+from .module_table import own_module_names
+from .refusal import Refusal
+
+#: Modules whose frames lie between a reader and ``os.environ``.
+_ACCESSORS = ("os", "collections.abc", "_collections_abc", __name__)
+
+#: The variables that only the program has.
+withheld: frozenset[str] = frozenset()
+#: The first of those that the current call has read. The call may have caught the exception.
+_first_read: str | None = None
+
+
+class Environment(TypedDict):
+    """The variables that work gets, and the names of the program's other variables."""
+
+    values: dict[str, str]
+    others: list[str]
+
+
+def adopt(environment: Environment) -> None:
+    """Sets the variables. The program's own code then fails if it reads one that only the program has."""
+    global withheld
+    os.environ.update(environment["values"])
+    withheld = frozenset(environment["others"]).difference(os.environ)
+    os.environ.__class__ = _GuardedEnviron
+
+
+class checked_reads:
+    """A block that ends with a refusal if it has read a withheld variable, whatever it has caught or raised."""
+
+    def __enter__(self) -> None:
+        global _first_read
+        _first_read = None
+
+    def __exit__(self, *_: object) -> None:
+        if _first_read is not None:
+            raise _refusal(_first_read) from None
+
+
+class _GuardedEnviron(os._Environ):  # type: ignore[type-arg]
+    def __getitem__(self, name: str) -> Any:
+        global _first_read
+        if name in withheld and self.encodekey(name) not in self._data and _is_read_by_own_code():  # type: ignore[attr-defined]
+            _first_read = _first_read or name
+            raise _refusal(name)
+        return super().__getitem__(name)
+
+
+def _is_read_by_own_code() -> bool:
+    frame: types.FrameType | None = sys._getframe()
+    while frame is not None and frame.f_globals.get("__name__") in _ACCESSORS:
+        frame = frame.f_back
+    return frame is not None and frame.f_globals.get("__name__", "__main__") in own_module_names
+
+
+def _refusal(name: str) -> Refusal:
+    return Refusal(
+        f"your code reads the environment variable {name}, which is set in your program but is not sent to the peers",
+        f"send it with shoal.connect(env=[{name!r}]), or pass its value as an argument",
+    )

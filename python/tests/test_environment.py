@@ -1,0 +1,89 @@
+"""Work sees the program's environment variables, or fails and names the one that it lacks."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import sys
+from contextlib import suppress
+from typing import Any
+
+import pytest
+
+import shoal
+
+from .conftest import LocalMesh, Write
+
+
+@pytest.fixture(autouse=True)
+def _rate(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("TAX_RATE", "19")
+
+
+def rate() -> str:
+    return os.environ.get("TAX_RATE", "0")
+
+
+def rate_or_default() -> str:
+    with suppress(Exception):
+        return os.environ["TAX_RATE"]
+    return "0"
+
+
+class Shop:
+    def rate(self) -> str:
+        return rate()
+
+
+WAYS: dict[str, Any] = {
+    "submit": lambda session: session.submit(rate).result(),
+    "getenv": lambda session: session.submit(lambda: "TAX_RATE" in os.environ and os.getenv("TAX_RATE")).result(),
+    "caught": lambda session: session.submit(rate_or_default).result(),
+    "map": lambda session: session.map(lambda _: {"rate": rate()}, [{"n": 1}], on_error="skip").rows()[0][0],
+    "actor": lambda session: session.actor(Shop).rate().result(),
+    "nested": lambda session: session.submit(lambda: session.submit(rate).result()).result(),
+}
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_on_a_mesh_a_variable_is_named_or_refused(workers: shoal.Mesh, peers: LocalMesh, way: str) -> None:
+    with pytest.raises(shoal.Error, match=r"(?s)reads the environment variable TAX_RATE.*env=\['TAX_RATE'\]"):
+        WAYS[way](workers)
+    assert WAYS[way](shoal.connect(peers.gateways[0], python=sys.executable, env=["TAX_RATE"])) == "19"
+    assert WAYS[way](shoal.connect(peers.gateways[0], python=sys.executable, env={"TAX_RATE": "7"})) == "7"
+
+
+def test_no_value_travels_unasked(workers: shoal.Mesh) -> None:
+    assert "19" not in workers.submit(lambda: list(os.environ.values())).result()
+    assert workers.submit(os.path.expandvars, "$TAX_RATE").result() == "$TAX_RATE"
+    assert workers.submit(lambda: os.getenv("SET_NOWHERE", "default")).result() == "default"
+
+
+def test_an_import_may_not_take_the_default_either(workers: shoal.Mesh, write: Write) -> None:
+    write(
+        {"rounding.py": "import decimal, os\ndecimal.getcontext().prec += len(os.getenv('TAX_RATE', '')) - 2\nONE = 1"}
+    )
+    module = importlib.import_module("rounding")
+    assert "TAX_RATE" in str(workers.submit(lambda: module.ONE).exception())
+
+
+@pytest.mark.usefixtures("folder")
+def test_without_a_mesh_variables_are_inherited_as_they_change(monkeypatch: pytest.MonkeyPatch) -> None:
+    here = shoal.Folder()
+    assert [WAYS[way](here) for way in ("submit", "map", "actor")] == ["19"] * 3
+    monkeypatch.setenv("TAX_RATE", "7")
+    assert WAYS["submit"](here) == "7"
+    monkeypatch.delenv("TAX_RATE")
+    assert WAYS["submit"](here) == "0"
+
+
+def test_reused_results_depend_on_the_variables_that_are_sent(peers: LocalMesh) -> None:
+    for value in ("1", "2"):
+        mesh = shoal.connect(peers.gateways[0], python=sys.executable, env={"TAX_RATE": value})
+        assert mesh.map(lambda _: {"rate": rate()}, [{"n": 1}], reuse=True).rows() == [(value,)]
+
+
+@pytest.mark.parametrize("env", ["TAX_RATE", ["A=1"], {"A": 1}, {"A": None}, ["HOME"], 7])
+def test_a_wrong_option_is_refused(env: Any) -> None:
+    with pytest.raises(shoal.Error):
+        shoal.Folder(env=env)
