@@ -1,4 +1,4 @@
-# A mesh on spot instances, in an Auto Scaling group. Its guests are in guests.tf.
+# The members of a mesh, in an Auto Scaling group. Its guests are in guests.tf.
 
 terraform {
   required_version = ">= 1.6"
@@ -20,6 +20,8 @@ locals {
     secret_arn = var.secret_arn
     group      = var.name
   }
+
+  on_demand_percentage = var.on_demand_peers == null ? 100 : 0
 }
 
 module "machine" {
@@ -124,8 +126,8 @@ resource "aws_autoscaling_group" "peers" {
 
   mixed_instances_policy {
     instances_distribution {
-      on_demand_base_capacity                  = var.on_demand_peers
-      on_demand_percentage_above_base_capacity = 0
+      on_demand_base_capacity                  = coalesce(var.on_demand_peers, 0)
+      on_demand_percentage_above_base_capacity = local.on_demand_percentage
       spot_allocation_strategy                 = "price-capacity-optimized"
     }
 
@@ -145,14 +147,6 @@ resource "aws_autoscaling_group" "peers" {
     }
   }
 
-  # The peer sees that the group ends its machine, and leaves meanwhile.
-  initial_lifecycle_hook {
-    name                 = "handover"
-    lifecycle_transition = "autoscaling:EC2_INSTANCE_TERMINATING"
-    heartbeat_timeout    = var.handover_seconds
-    default_result       = "CONTINUE"
-  }
-
   tag {
     key                 = "Name"
     value               = var.name
@@ -166,7 +160,29 @@ resource "aws_autoscaling_group" "peers" {
   # Replacing the group would delete all data. To destroy the mesh, remove this block.
   lifecycle {
     prevent_destroy = true
+
+    ignore_changes = [
+      # Any change of it would replace the group.
+      initial_lifecycle_hook,
+      # AWS would replace the machines, and nobody may have asked for that.
+      mixed_instances_policy[0].instances_distribution[0].on_demand_percentage_above_base_capacity,
+    ]
+
+    postcondition {
+      condition = self.mixed_instances_policy[0].instances_distribution[0].on_demand_percentage_above_base_capacity == local.on_demand_percentage
+
+      error_message = "Whether on_demand_peers is set cannot change once the group exists. Set it to 0 to keep spot members, or to the number of peers to replace them with on-demand instances. If the group was created without it, leave it out."
+    }
   }
+}
+
+# The peer sees that the group ends its machine, and leaves meanwhile.
+resource "aws_autoscaling_lifecycle_hook" "handover" {
+  name                   = "handover"
+  autoscaling_group_name = aws_autoscaling_group.peers.name
+  lifecycle_transition   = "autoscaling:EC2_INSTANCE_TERMINATING"
+  heartbeat_timeout      = var.handover_seconds
+  default_result         = "CONTINUE"
 }
 
 output "role_name" {

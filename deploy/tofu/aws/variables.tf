@@ -26,9 +26,9 @@ variable "peers" {
 }
 
 variable "on_demand_peers" {
-  description = "How many of them are no spot instances."
+  description = "If set, only so many members are on-demand instances, and the others are spot instances, whose data is lost if they are reclaimed together."
   type        = number
-  default     = 0
+  default     = null
 }
 
 variable "instance_types" {

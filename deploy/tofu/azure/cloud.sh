@@ -18,14 +18,23 @@ own_zone() { metadata 'instance/compute/zone?api-version=2021-02-01&format=text'
 
 own_address() { metadata 'instance/network/interface/0/ipv4/ipAddress/0/privateIpAddress?api-version=2021-02-01&format=text'; }
 
-# A scale set numbers its machines in the order in which it makes them.
-fleet_addresses() {
+# list PATH: prints the items of all pages of a collection of the scale set.
+list() {
   local page url
-  url="https://management.azure.com$(setting scale_set_id)/networkInterfaces?api-version=2018-10-01"
+  url="https://management.azure.com$(setting scale_set_id)/$1"
   while [ -n "$url" ]; do
     page=$(ask https://management.azure.com/ "$url")
-    jq -r '.value[].properties | select(.virtualMachine) |
-      "\(.virtualMachine.id | split("/") | last) \(.ipConfigurations[0].properties.privateIPAddress)"' <<<"$page"
+    jq -c '.value[]' <<<"$page"
     url=$(jq -r '.nextLink // ""' <<<"$page")
-  done | sort -n | cut -d ' ' -f 2
+  done
+}
+
+# Azure reuses instance ids, so only the time of creation tells a machine's age.
+fleet_addresses() {
+  local machines addresses
+  machines=$(list 'virtualMachines?api-version=2024-11-01')
+  addresses=$(list 'networkInterfaces?api-version=2018-10-01' | jq -sc 'map(.properties | select(.virtualMachine) |
+    {(.virtualMachine.id | split("/") | last): .ipConfigurations[0].properties.privateIPAddress}) | add')
+  jq -rs --argjson addresses "$addresses" \
+    'sort_by(.properties.timeCreated, (.instanceId | tonumber)) | .[] | $addresses[.instanceId] // empty' <<<"$machines"
 }

@@ -1,4 +1,4 @@
-# A mesh on spot machines, in a scale set. Its guests are in guests.tf.
+# The members of a mesh, in a scale set. Its guests are in guests.tf.
 
 terraform {
   required_version = ">= 1.6"
@@ -133,6 +133,16 @@ resource "azurerm_linux_virtual_machine_scale_set" "peers" {
 
     content {
       enabled = true
+    }
+  }
+
+  # A machine that the scale set deletes gets the event `Terminate`, and leaves meanwhile. Spot machines cannot.
+  dynamic "termination_notification" {
+    for_each = var.spot_peers ? [] : [true]
+
+    content {
+      enabled = true
+      timeout = "PT15M"
     }
   }
 

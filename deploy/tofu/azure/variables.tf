@@ -42,9 +42,9 @@ variable "peers" {
 }
 
 variable "spot_peers" {
-  description = "Whether the members are spot machines. Choose at the start: a change would replace them all, and is refused."
+  description = "Whether the members are spot machines, whose data is lost if they are evicted together. Choose at the start: a change would replace them all, and is refused."
   type        = bool
-  default     = true
+  default     = false
 }
 
 variable "size" {
