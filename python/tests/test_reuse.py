@@ -124,12 +124,14 @@ def test_no_rows_are_saved_as_without_reuse(folder: Path, function: Any) -> None
     assert saved[0] == saved[1] == saved[2]
 
 
-def test_an_unseen_file_and_a_hidden_failure_are_told(peers: LocalMesh, folder: Path) -> None:
+def test_an_unseen_file_is_told_and_a_failure_before_a_pipe_is_not_reused(peers: LocalMesh, folder: Path) -> None:
     (folder / "list").write_text("1\n")
     (folder / "tool").write_text("echo broken >&2; exit 1")
     run = f"run --each list --map 'sh {folder}/tool {{}} | cat' --reuse"
-    assert f"does not see changes of '{folder}/tool'" in cli(peers, run).stderr
-    assert "set -o pipefail" in cli(peers, run).stderr
+    told = cli(peers, run, code=1).stderr
+    assert f"does not see changes of '{folder}/tool'" in told and "exit code 1" in told
+    (folder / "tool").write_text("echo repaired")
+    assert cli(peers, run).stdout == "repaired\n"
 
 
 def test_results_expire_unless_they_are_used(folder: Path) -> None:

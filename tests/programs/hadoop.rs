@@ -58,11 +58,12 @@ fn counters_and_statuses_are_summed_over_all_steps_and_displace_no_message() {
 }
 
 #[test]
-fn a_crash_before_a_pipe_is_shown_and_fails_with_pipefail() {
+fn a_crash_before_a_pipe_fails_the_job() {
     everywhere(|site| {
         site.input("in/1.txt", "a\n");
-        let (output, told) = site.run(&["--input", "in/", "sh -c 'cat; echo Trace$(echo back) >&2; exit 3' | sort"]);
-        assert!(output == "a\n" && told.contains("Traceback") && told.contains("in/1.txt"), "{told}");
+        let (_, told) = site.fails(&["--input", "in/", "sh -c 'cat; echo Trace$(echo back) >&2; exit 3' | sort"]);
+        assert!(told.contains("exit code 3") && told.contains("Traceback") && told.contains("in/1.txt"), "{told}");
+        assert_eq!(site.run(&["--input", "in/", "grep b | sort; yes | head -n 1"]).0, "y\n");
         let (_, told) = site.fails(&["--input", "in/", "set -o pipefail; (exit 3) | sort"]);
         assert!(told.contains("exit code 3"), "{told}");
     });

@@ -17,33 +17,6 @@ pub(crate) fn describe(program: &Program) -> String {
     format!("{} '{command}'{on}", program.role)
 }
 
-/// Whether a program has succeeded: with exit code 0, or as a `grep` that found nothing.
-pub(crate) fn is_success(program: &Program, status: ExitStatus) -> bool {
-    const NOTHING_FOUND: i32 = 1;
-    status.success() || status.code() == Some(NOTHING_FOUND) && ends_in_grep(&program.command)
-}
-
-/// Whether the exit code of a command is that of a `grep`: it is one, or the last of a pipeline.
-fn ends_in_grep(command: &str) -> bool {
-    let (mut last, mut quote, mut chars) = (0, None, command.char_indices());
-    while let Some((at, char)) = chars.next() {
-        match (quote, char) {
-            (Some(open), _) if open == char => quote = None,
-            (Some('\''), _) => {}
-            (_, '\\') => drop(chars.next()),
-            (Some(_), _) => {}
-            (None, '\'' | '"') => quote = Some(char),
-            (None, '|') if !command[at + 1..].starts_with('|') => last = at + 1,
-            // The code may be that of another command.
-            (None, '|' | ';' | '&' | '\n' | '(' | '{' | '`') => return false,
-            (None, _) => {}
-        }
-    }
-    let mut words = command[last..].split_whitespace().skip_while(|word| word.contains('='));
-    let name = words.next().and_then(|path| path.rsplit('/').next());
-    matches!(name, Some("grep" | "egrep" | "fgrep" | "zgrep" | "rg"))
-}
-
 /// The error of a failed program, with the end of its standard error.
 pub(crate) fn failed(program: &Program, status: ExitStatus, stderr: &str) -> Error {
     let how = match (status.code(), status.signal()) {
@@ -111,17 +84,6 @@ pub fn size(bytes: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_grep_that_finds_nothing_is_told_from_a_command_that_fails() {
-        for grep in ["grep x", "cat | LC_ALL=C /bin/grep -E 'a|b;c'", r#"egrep "a\"|b" -"#, "cut -f 1 | rg x"] {
-            assert!(ends_in_grep(grep), "{grep}");
-        }
-        for other in ["python3 x.py", "grep x | sort", "false || grep x", "cd /x && grep x", "grep x; false", "", "a |"]
-        {
-            assert!(!ends_in_grep(other), "{other}");
-        }
-    }
 
     #[test]
     fn the_code_of_a_failed_program_follows_its_status_and_not_its_output() {

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use crate::folder::Folder;
 use crate::launch::{Events, send};
 use crate::limits::{endless, exceeded};
-use crate::messages::{failed, is_success};
+use crate::messages::failed;
 use crate::process::{Pipes, Process};
 use crate::programs::Machine;
 use crate::spool::Spool;
@@ -77,7 +77,7 @@ pub(crate) async fn run(
             Ok(status)
         };
         let (status, ()) = futures::try_join!(end, read)?;
-        match is_success(program, status) {
+        match status.success() {
             true => Ok(()),
             false => Err(failed(program, status, &diagnostics.last_words())),
         }

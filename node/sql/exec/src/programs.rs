@@ -18,6 +18,7 @@ mod output;
 mod parquet_portions;
 mod pieces;
 mod pipe;
+mod pipelines;
 mod placeholders;
 mod portions;
 mod python;

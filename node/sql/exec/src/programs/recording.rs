@@ -21,10 +21,6 @@ const OUTPUT: u8 = 1;
 const ENDED: u8 = 2;
 const HEAD_BYTES: usize = 9;
 
-/// A pipeline succeeds though its first command has failed, and a replay has no log that shows it.
-const ONLY_LOGGED: &str = "some reused processes wrote only to their standard error; \
-                           if they failed unnoticed, begin the command with: set -o pipefail;";
-
 /// The part of a process's report that a replay repeats.
 #[derive(Serialize, Deserialize)]
 struct ProgramSummary {
@@ -45,10 +41,8 @@ pub(super) fn record(event: &ProgramEvent, spool: &mut Spool) -> DfResult<()> {
         ProgramEvent::File { path, bytes } => (FILE, path.as_str(), bytes.clone()),
         ProgramEvent::Output(bytes) => (OUTPUT, "", bytes.clone()),
         ProgramEvent::Ended { report, .. } => {
-            let mut warnings = report.warnings.clone();
-            warnings.extend((report.logs > 0 && spool.is_empty()).then(|| ONLY_LOGGED.to_owned()));
-            let summary =
-                ProgramSummary { counters: report.counters.clone(), statuses: report.statuses.clone(), warnings };
+            let ProgramReport { counters, statuses, warnings, .. } = *report.clone();
+            let summary = ProgramSummary { counters, statuses, warnings };
             (ENDED, "", shoal_stored::encode(&summary).map_err(external)?)
         }
     };

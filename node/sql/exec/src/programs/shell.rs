@@ -4,6 +4,8 @@
 
 use std::ops::Range;
 
+use super::pipelines::{Pipeline, PipelineFinder};
+
 /// Deeper nesting of quotes and substitutions is refused.
 const DEPTH_MAX: usize = 64;
 
@@ -12,6 +14,10 @@ const SHELLS: [&str; 5] = ["sh", "bash", "dash", "ksh", "zsh"];
 
 /// Words after which a command still begins.
 const KEYWORDS: [&str; 10] = ["if", "then", "elif", "else", "while", "until", "do", "!", "{", "exec"];
+
+/// Operators of two characters, each with the operator that it counts as. Bash's `|&` ends a pipeline.
+const LONG_OPERATORS: [(&str, &str); 7] =
+    [("&&", "&&"), ("||", "||"), (";;", ";;"), ("|&", "|&"), (">|", "<"), (">&", "<"), ("<&", "<")];
 
 /// How the shell reads a place in a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,7 +32,7 @@ pub(super) enum Quoting {
     Comment,
 }
 
-/// The parts of a command that matter for placeholders. Positions are in bytes.
+/// The parts of a command that matter for placeholders and pipelines. Positions are in bytes.
 #[derive(Debug, Default)]
 pub(super) struct CommandOutline {
     /// Each `{` that is neither escaped nor part of `${`.
@@ -36,6 +42,7 @@ pub(super) struct CommandOutline {
     pub(super) scripts: Vec<Range<usize>>,
     /// Where another argument can be added to the last command, if it can.
     pub(super) last_word_end: Option<usize>,
+    pub(super) pipelines: Vec<Pipeline>,
     pub(super) is_too_deep: bool,
 }
 
@@ -71,17 +78,20 @@ impl<'a> Lexer<'a> {
     /// Reads commands up to `end`, or to the end of the text.
     fn commands(&mut self, end: Option<u8>) {
         let (mut words, mut open_cases) = (Vec::<&'a str>::new(), 0_usize);
+        let mut pipelines = PipelineFinder::default();
         while let Some(byte) = self.peek() {
+            let start = self.at;
             // In a `case`, a parenthesis ends a pattern.
             if Some(byte) == end && (byte != b')' || open_cases == 0) {
                 self.at += 1;
-                return;
+                break;
             }
             match byte {
                 b' ' | b'\t' => self.at += 1,
                 b'\n' => {
                     self.at += 1;
                     words.clear();
+                    pipelines.operator("\n", start..self.at);
                     self.document_bodies();
                 }
                 b'#' => {
@@ -89,19 +99,22 @@ impl<'a> Lexer<'a> {
                     let length = rest.iter().position(|byte| *byte == b'\n' || *byte == b'`' && end == Some(b'`'));
                     self.literal(self.at + length.unwrap_or(rest.len()), Quoting::Comment);
                 }
-                _ if self.eat("\\\n") || self.eat("<<<") => {}
-                _ if self.eat("<<") => self.document_word(end),
+                _ if self.eat("\\\n") => {}
+                _ if self.eat("<<<") => pipelines.operator("<", start..self.at),
+                _ if self.eat("<<") => {
+                    self.document_word(end);
+                    pipelines.operator("<", start..self.at);
+                }
                 b';' | b'&' | b'|' | b'(' | b')' | b'<' | b'>' => {
-                    self.at += 1;
+                    let operator = self.operator(pipelines.is_passive());
                     words.clear();
-                    if byte == b'(' {
-                        self.nested(|lexer| lexer.commands(Some(b')')));
-                    }
-                    self.outline.last_word_end = matches!(byte, b'<' | b'>').then_some(self.at);
+                    pipelines.operator(operator, start..self.at);
+                    self.outline.last_word_end = (operator == "<").then_some(self.at);
                 }
                 _ => {
                     let range = self.word(end);
                     let word = &self.text[range.clone()];
+                    pipelines.word(word, range.clone());
                     if takes_script(&words) && is_one_quote(word) {
                         self.outline.scripts.push(range);
                     }
@@ -118,11 +131,34 @@ impl<'a> Lexer<'a> {
                 }
             }
         }
+        self.outline.pipelines.extend(pipelines.finish(end.is_none()));
+    }
+
+    /// Reads an operator, or all within parentheses. Any redirection is returned as `<`.
+    fn operator(&mut self, is_passive: bool) -> &'a str {
+        if let Some((_, operator)) = LONG_OPERATORS.into_iter().find(|(text, _)| self.eat(text)) {
+            return operator;
+        }
+        let operator = &self.text[self.at..=self.at];
+        self.at += 1;
+        if operator == "(" {
+            // Bash computes within double parentheses.
+            let kept = (is_passive || self.peek() == Some(b'(')).then_some(self.outline.pipelines.len());
+            self.nested(|lexer| lexer.commands(Some(b')')));
+            self.outline.pipelines.truncate(kept.unwrap_or(usize::MAX));
+        }
+        if operator == ">" { "<" } else { operator }
     }
 
     fn word(&mut self, end: Option<u8>) -> Range<usize> {
-        let start = self.at;
-        while let Some(byte) = self.peek().filter(|byte| Some(*byte) != end && !b" \t\n;&|()<>".contains(byte)) {
+        let (start, mut open_parameters) = (self.at, 0_usize);
+        while let Some(byte) = self.peek() {
+            let is_separator = open_parameters == 0 && b" \t\n;&|()<>".contains(&byte);
+            if is_separator || byte == b'`' && end == Some(byte) {
+                break;
+            }
+            open_parameters += usize::from(self.text[self.at..].starts_with("${"));
+            open_parameters = open_parameters.saturating_sub(usize::from(byte == b'}'));
             match byte {
                 b'\'' => {
                     self.at += 1;
@@ -262,6 +298,6 @@ fn is_one_quote(word: &str) -> bool {
     inside('\'').is_some_and(|text| !text.contains('\'')) || inside('"').is_some_and(is_plain)
 }
 
-fn is_assignment(word: &str) -> bool {
+pub(super) fn is_assignment(word: &str) -> bool {
     word.split_once('=').is_some_and(|(name, _)| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'))
 }

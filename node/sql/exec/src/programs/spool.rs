@@ -26,10 +26,6 @@ impl Spool {
         Self { disk: Arc::clone(disk), file: None, tail: Vec::new() }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.file.is_none() && self.tail.is_empty()
-    }
-
     pub(super) fn push(&mut self, bytes: &[u8]) -> DfResult<()> {
         if self.tail.len() + bytes.len() <= MEMORY_BYTES_MAX {
             self.tail.extend_from_slice(bytes);

@@ -10,6 +10,7 @@ use shoal_types::{ProgramReport, ResultKey};
 
 use super::line_end::LineEnd;
 use super::pieces::{Out, PieceReader, PieceWriter, channel};
+use super::pipelines::judge_each_command;
 use super::placeholders::CommandTemplate;
 use super::recording::{Events, record, replay};
 use super::records::{RecordWriter, lines};
@@ -128,7 +129,8 @@ impl ProgramTask<'_> {
     }
 
     /// Runs one process over `object`, unless its result is kept, and passes on all that it makes.
-    async fn run_process(&mut self, launch: Launch, object: &str, input: ByteStream) -> DfResult<()> {
+    async fn run_process(&mut self, mut launch: Launch, object: &str, input: ByteStream) -> DfResult<()> {
+        launch.script = judge_each_command(&launch.script);
         let (programs, io) = (self.runner.programs()?, self.runner.io.clone());
         let Some(kept) = &mut self.kept else {
             return self.pass_on(programs.launch(launch, io, input), object, None).await;
