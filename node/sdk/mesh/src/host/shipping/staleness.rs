@@ -21,7 +21,9 @@ pub(super) fn check_up_to_date(executable: &Path) -> Result<()> {
     // A space within a path is escaped.
     let sources = sources.replace("\\ ", "\0");
     let mut sources = sources.split_ascii_whitespace().map(|source| source.replace('\0', " "));
-    match sources.find(|source| source.ends_with(".rs") && modified(Path::new(source)) > Some(built)) {
+    // A build script may watch folders and Git's files, which change without any edit.
+    let is_source = |path: &Path| path.is_file() && !path.iter().any(|part| part == ".git");
+    match sources.find(|source| is_source(Path::new(source)) && modified(Path::new(source)) > Some(built)) {
         Some(source) => Err(Error::invalid(
             format!("'{}' is older than its source '{source}', so some peers would run old code", executable.display()),
             "build it again with the same cargo command",

@@ -82,8 +82,8 @@ fn missing_foreign_truncated_repeated_and_stale_files_are_refused() {
     fs::write(&file, native).unwrap();
     assert!(refusal(&[&file, &file]).contains("a second executable"));
 
-    let source = File::create(dir.path().join("my main.rs")).unwrap();
-    fs::write(file.with_extension("d"), format!("program: gone.rs {}/my\\ main.rs\n", dir.path().display())).unwrap();
+    let source = File::create(dir.path().join("my rates.csv")).unwrap();
+    fs::write(file.with_extension("d"), format!("program: gone.rs {}/my\\ rates.csv\n", dir.path().display())).unwrap();
     source.set_modified(UNIX_EPOCH).unwrap();
     packed(&shipping(&[&file]));
     source.set_modified(SystemTime::now() + Duration::from_secs(9)).unwrap();

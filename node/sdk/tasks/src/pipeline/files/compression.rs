@@ -1,7 +1,8 @@
 //! Detects compression by a file's first bytes, and decompresses it as a stream.
 
-use std::io::Read;
+use std::io::{self, BufRead, Read};
 
+use flate2::bufread::GzDecoder;
 use shoal_types::{Format, Result};
 
 use super::InputFile;
@@ -30,12 +31,33 @@ pub(super) fn decompress(mut file: InputFile) -> Result<Box<dyn Read>> {
     }
     match format_of(&head) {
         Format::Bytes | Format::Text | Format::Csv | Format::Json => Ok(Box::new(file)),
-        Format::Gzip => Ok(Box::new(flate2::bufread::MultiGzDecoder::new(file))),
+        Format::Gzip => Ok(Box::new(GzipMembers(Some(GzDecoder::new(file))))),
         Format::Bzip2 => Ok(Box::new(bzip2::bufread::MultiBzDecoder::new(file))),
         Format::Zstd => decompress_zstd(file),
         format @ (Format::Parquet | Format::Avro | Format::Arrow) => {
             Err(file.bad_data(format!("it is {}, not text", format.as_str()), SQL_HINT))
         }
+    }
+}
+
+/// Reads all members of a gzip file. Unlike `MultiGzDecoder`, it skips the zeros with which tapes and `tar` pad them.
+struct GzipMembers<R>(Option<GzDecoder<R>>);
+
+impl<R: BufRead> Read for GzipMembers<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(member) = &mut self.0 {
+            let bytes = member.read(buffer)?;
+            if bytes > 0 || buffer.is_empty() {
+                return Ok(bytes);
+            }
+            let file = member.get_mut();
+            while let zeros @ 1.. = file.fill_buf()?.iter().take_while(|byte| **byte == 0).count() {
+                file.consume(zeros);
+            }
+            let has_more = !file.fill_buf()?.is_empty();
+            self.0 = self.0.take().filter(|_| has_more).map(|member| GzDecoder::new(member.into_inner()));
+        }
+        Ok(0)
     }
 }
 
@@ -67,4 +89,22 @@ fn decompress_zstd(file: InputFile) -> Result<Box<dyn Read>> {
         "it is compressed with Zstandard, and this program is built without that codec",
         "add features = [\"zstd\"] to the dependency shoal-mesh in Cargo.toml",
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn zeros_after_a_member_of_gzip_are_skipped_and_other_bytes_are_refused() {
+        let mut member = Vec::new();
+        flate2::read::GzEncoder::new(&b"line\n"[..], flate2::Compression::fast()).read_to_end(&mut member).unwrap();
+        let read = |parts: &[&[u8]]| {
+            let file = io::BufReader::with_capacity(7, io::Cursor::new(parts.concat()));
+            io::read_to_string(GzipMembers(Some(GzDecoder::new(file)))).ok()
+        };
+        assert_eq!(read(&[&member, &member, &[0; 20], &member, &[0; 512]]), Some("line\n".repeat(3)));
+        assert_eq!(read(&[&member, &[0; 20], b"more"]), None);
+        assert_eq!(read(&[&member, &member[..15]]), None);
+    }
 }
