@@ -16,7 +16,7 @@ pub use self::client::{ActorClient, ActorRoute, NamedActor};
 pub use self::jobs::JobOutcome;
 pub(crate) use self::runner::{ActorBody, ActorTypes};
 use crate::Value;
-use crate::encoding::{decode, encode};
+use crate::encoding::{CheckedEncoder, decode};
 
 /// A value with a name in the mesh, which takes messages one at a time and outlives any peer.
 ///
@@ -139,5 +139,5 @@ fn class_of<A: Actor>() -> ActorClass {
 
 fn bytes_of<T: Value>(value: &T) -> Result<Bytes> {
     let mut bytes = Vec::new();
-    encode(value, &mut bytes).map(|()| bytes.into())
+    CheckedEncoder::default().encode(value, &mut bytes).map(|()| bytes.into())
 }

@@ -1,6 +1,7 @@
 //! Values as bytes: postcard, with hash maps and hash sets in a fixed order.
 
 mod canonical;
+mod round_trip;
 
 use std::convert::Infallible;
 
@@ -10,6 +11,7 @@ use shoal_types::wire::{self, PostcardError};
 use shoal_types::{Error, Result};
 
 use self::canonical::Canonical;
+pub(crate) use self::round_trip::{CheckedEncoder, compare, read_back};
 use crate::task::signature_of;
 
 const FORMAT_HINT: &str = "values travel without the names of their fields, so serde's flatten, untagged, tag and \

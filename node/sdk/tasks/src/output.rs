@@ -4,7 +4,8 @@ use serde::Serialize;
 use shoal_types::{Fingerprint, Result, TaskReport};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-use crate::encoding::{encode, encode_json};
+use crate::Value;
+use crate::encoding::{CheckedEncoder, encode_json};
 use crate::run::{FrameStore, Run, RunWriter};
 
 /// The output of a task: records in buckets, or JSON lines. Its methods block.
@@ -13,6 +14,7 @@ pub(crate) struct Output {
     is_json: bool,
     report: TaskReport,
     record: Vec<u8>,
+    encoder: CheckedEncoder,
 }
 
 #[derive(Serialize)]
@@ -25,16 +27,16 @@ impl Output {
     pub(crate) fn new(store: &FrameStore, buckets: u32, is_json: bool) -> Self {
         let buckets: Vec<_> = (0..buckets.max(1)).map(|_| RunWriter::new(store)).collect();
         let report = TaskReport { rows: vec![0; buckets.len()], bytes: vec![0; buckets.len()], ..Default::default() };
-        Self { buckets, is_json, report, record: Vec::new() }
+        Self { buckets, is_json, report, record: Vec::new(), encoder: CheckedEncoder::default() }
     }
 
-    pub(crate) fn push<T: Serialize>(&mut self, value: &T) -> Result<()> {
+    pub(crate) fn push<T: Value>(&mut self, value: &T) -> Result<()> {
         self.encode(value)?;
         self.write(0)
     }
 
     /// Adds values that come in no fixed order, sorted by their bytes.
-    pub(crate) fn push_sorted<T: Serialize>(&mut self, values: impl Iterator<Item = T>) -> Result<()> {
+    pub(crate) fn push_sorted<T: Value>(&mut self, values: impl Iterator<Item = T>) -> Result<()> {
         let records = values.map(|value| self.encode(&value).map(|()| self.record.clone()));
         let mut records = records.collect::<Result<Vec<_>>>()?;
         records.sort_unstable();
@@ -44,16 +46,21 @@ impl Output {
         })
     }
 
-    pub(crate) fn push_pair_to<K: Serialize, V: Serialize>(&mut self, bucket: usize, key: &K, value: &V) -> Result<()> {
-        self.encode(&KeyValue { key, value })?;
+    pub(crate) fn push_pair_to<K: Value, V: Value>(&mut self, bucket: usize, key: &K, value: &V) -> Result<()> {
+        if self.is_json {
+            self.encode_line(&KeyValue { key, value })?;
+        } else {
+            self.encode(key)?;
+            self.encoder.encode(value, &mut self.record)?;
+        }
         self.write(bucket)
     }
 
     /// Adds a pair to the bucket that the hash of its key's bytes chooses. The output must not be JSON.
-    pub(crate) fn push_pair<K: Serialize, V: Serialize>(&mut self, key: &K, value: &V) -> Result<()> {
+    pub(crate) fn push_pair<K: Value, V: Value>(&mut self, key: &K, value: &V) -> Result<()> {
         self.encode(key)?;
         let bucket = if self.buckets.len() == 1 { 0 } else { xxh3_64(&self.record) % self.buckets.len() as u64 };
-        encode(value, &mut self.record)?;
+        self.encoder.encode(value, &mut self.record)?;
         self.write(bucket as usize)
     }
 
@@ -61,11 +68,16 @@ impl Output {
         Ok((self.buckets.into_iter().map(RunWriter::finish).collect::<Result<_>>()?, self.report))
     }
 
-    fn encode<T: Serialize>(&mut self, value: &T) -> Result<()> {
-        self.record.clear();
-        if !self.is_json {
-            return encode(value, &mut self.record);
+    fn encode<T: Value>(&mut self, value: &T) -> Result<()> {
+        if self.is_json {
+            return self.encode_line(value);
         }
+        self.record.clear();
+        self.encoder.encode(value, &mut self.record)
+    }
+
+    fn encode_line<T: Serialize>(&mut self, value: &T) -> Result<()> {
+        self.record.clear();
         encode_json(value, &mut self.record)?;
         // SQL reads each line as a row, so each is an object.
         if !self.record.starts_with(b"{") {

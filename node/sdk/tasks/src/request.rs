@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{BuildRule, ProgramOutput, Result, RustJob, wire};
 
 use crate::builds::inherited_rule;
-use crate::encoding::encode;
+use crate::encoding::CheckedEncoder;
 use crate::fragment::TaskScope;
 use crate::handles::Lease;
 use crate::pipeline::destination::Destination;
@@ -77,9 +77,10 @@ pub(crate) struct RequestHead {
 impl<I: Value, O, C: IntoIterator<Item = I>> Input<Function<I, O>> for C {
     fn into_job_input(self) -> Result<JobInput> {
         let (mut count, mut records, mut record) = (0, Vec::new(), Vec::new());
+        let mut encoder = CheckedEncoder::default();
         for value in self {
             record.clear();
-            encode(&value, &mut record)?;
+            encoder.encode(&value, &mut record)?;
             put_length(record.len(), &mut records);
             records.extend_from_slice(&record);
             count += 1;

@@ -13,7 +13,7 @@ use shoal_types::{Error, Result};
 use super::state_layout::{check_layout, layout_of};
 use super::{Actor, ActorContext, JobOutcome, StoredState, bytes_of};
 use crate::TaskThreads;
-use crate::encoding::decode;
+use crate::encoding::{decode, encode, read_back};
 use crate::panics::{Unwind, catch_unwind};
 
 /// Tells whether a run may begin another call.
@@ -129,10 +129,11 @@ pub(super) fn run_turn<A: Actor>(turn: TurnInput, has_time: &HasTime<'_>) -> Res
         reply_bytes += reply.len();
         outcomes.push(Outcome::succeeded(reply, context.effects));
     }
-    // A state that cannot be read again must not be stored.
-    let bytes = bytes_of(&actor)?;
-    let layout = layout_of(&decode::<A>(&bytes)?)?;
-    Ok(TurnOutput { state: State { bytes, layout }, outcomes })
+    // A state that does not read back as it is must not be stored.
+    let mut bytes = Vec::new();
+    encode(&actor, &mut bytes)?;
+    let layout = layout_of(&read_back::<A>(&bytes)?)?;
+    Ok(TurnOutput { state: State { bytes: bytes.into(), layout }, outcomes })
 }
 
 #[cfg(test)]

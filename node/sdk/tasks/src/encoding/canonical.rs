@@ -7,6 +7,8 @@ use std::fmt::Display;
 
 use serde::ser::{self, Error, Serialize, Serializer};
 
+use super::round_trip::note_variant;
+
 /// Serializes a value with its hash tables sorted, at any depth.
 pub(super) struct Canonical<'a, T: ?Sized>(pub(super) &'a T);
 
@@ -78,6 +80,17 @@ macro_rules! forward_compounds {
     )+};
 }
 
+macro_rules! forward_variants {
+    ($($method:ident -> $state:ident;)+) => {$(
+        type $state = Sorting<S::$state>;
+
+        fn $method(self, name: Name, index: u32, variant: Name, len: usize) -> Result<Self::$state, S::Error> {
+            note_variant(name, index, variant);
+            Ok(Sorting { inner: self.inner.$method(name, index, variant, len)?, is_readable: self.is_readable })
+        }
+    )+};
+}
+
 type Name = &'static str;
 
 impl<S: Serializer> Serializer for Sorting<S> {
@@ -102,7 +115,6 @@ impl<S: Serializer> Serializer for Sorting<S> {
         serialize_none();
         serialize_unit();
         serialize_unit_struct(name: Name);
-        serialize_unit_variant(name: Name, index: u32, variant: Name);
     }
 
     forward_floats! {
@@ -114,10 +126,18 @@ impl<S: Serializer> Serializer for Sorting<S> {
         serialize_seq(len: Option<usize>) -> SerializeSeq;
         serialize_tuple(len: usize) -> SerializeTuple;
         serialize_tuple_struct(name: Name, len: usize) -> SerializeTupleStruct;
-        serialize_tuple_variant(name: Name, index: u32, variant: Name, len: usize) -> SerializeTupleVariant;
         serialize_map(len: Option<usize>) -> SerializeMap;
         serialize_struct(name: Name, len: usize) -> SerializeStruct;
-        serialize_struct_variant(name: Name, index: u32, variant: Name, len: usize) -> SerializeStructVariant;
+    }
+
+    forward_variants! {
+        serialize_tuple_variant -> SerializeTupleVariant;
+        serialize_struct_variant -> SerializeStructVariant;
+    }
+
+    fn serialize_unit_variant(self, name: Name, index: u32, variant: Name) -> Result<S::Ok, S::Error> {
+        note_variant(name, index, variant);
+        self.inner.serialize_unit_variant(name, index, variant)
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
@@ -135,6 +155,7 @@ impl<S: Serializer> Serializer for Sorting<S> {
         variant: Name,
         value: &T,
     ) -> Result<S::Ok, S::Error> {
+        note_variant(name, index, variant);
         self.inner.serialize_newtype_variant(name, index, variant, &Canonical(value))
     }
 

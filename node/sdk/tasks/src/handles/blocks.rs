@@ -12,7 +12,7 @@ use super::loading::Load;
 use super::measure::Measure;
 use super::{HandleStore, Lease, StoredValue};
 use crate::Value;
-use crate::encoding::encode;
+use crate::encoding::CheckedEncoder;
 use crate::task::signature_of;
 
 /// A block ends with the row that reaches one of these limits.
@@ -101,8 +101,9 @@ impl EncodedBlock {
         let mut bytes = Vec::new();
         let mut measure = Measure::default();
         let mut rows = 0;
+        let mut encoder = CheckedEncoder::default();
         for row in source.take(BLOCK_ROWS) {
-            encode(&row, &mut bytes)?;
+            encoder.encode(&row, &mut bytes)?;
             measure.add(&row)?;
             rows += 1;
             if bytes.len() >= BLOCK_BYTES || measure.memory_bytes >= BLOCK_MEMORY_BYTES {

@@ -15,7 +15,7 @@ use super::loading::Load;
 use super::measure::Measure;
 use super::{Handle, HandleStore, Lease, StoredValue};
 use crate::Value;
-use crate::encoding::encode;
+use crate::encoding::{compare, encode};
 use crate::task::signature_of;
 
 /// The shape of an object, whose structure only its decoder knows.
@@ -79,7 +79,9 @@ impl<T: Value + Sync> EncodedValue<T> {
 
     pub async fn broadcast(&self, store: &Arc<HandleStore>) -> Result<Broadcast<T>> {
         let (stored, lease) = self.write(store).await?;
-        LazyValue::loaded(store, stored, lease, Some(self.bytes.clone()), decode_value).await.map(Broadcast)
+        let loaded = LazyValue::loaded(store, stored, lease, Some(self.bytes.clone()), decode_value).await?;
+        loaded.value.get().map_or(Ok(()), |value| compare::<T>(value, &self.bytes))?;
+        Ok(Broadcast(loaded))
     }
 
     pub(super) async fn write(&self, store: &HandleStore) -> Result<(StoredValue, Lease)> {

@@ -11,7 +11,7 @@ use super::dataset::Dataset;
 use super::rows::{is_unordered, sort_by_bytes};
 use super::source::{SourcePart, SourceSpec, Sources};
 use crate::Value;
-use crate::encoding::{decode, encode};
+use crate::encoding::{CheckedEncoder, decode};
 
 /// The cost of a row is unknown, so even a short sequence gets this many partitions if it has enough rows.
 const PARTITIONS_MIN: u64 = 64;
@@ -81,8 +81,9 @@ impl EncodedValues {
     fn new<T: Value>(values: impl Iterator<Item = T>) -> Result<Self> {
         let mut bytes = Vec::new();
         let mut offsets = vec![0];
+        let mut encoder = CheckedEncoder::default();
         for value in values {
-            encode(&value, &mut bytes)?;
+            encoder.encode(&value, &mut bytes)?;
             offsets.push(bytes.len());
         }
         Ok(Self { bytes, offsets })

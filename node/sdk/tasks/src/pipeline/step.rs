@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use shoal_types::{Error, Result};
 
 use super::destination::Destination;
-use crate::encoding::encode;
+use crate::encoding::CheckedEncoder;
 use crate::request::JobInput;
 use crate::{Input, Pipeline, Value};
 
@@ -52,7 +52,7 @@ pub(crate) struct StageOrder {
 impl<A: Value, T> Input<Pipeline<A, T>> for A {
     fn into_job_input(self) -> Result<JobInput> {
         let mut arguments = Vec::new();
-        encode(&self, &mut arguments)?;
+        CheckedEncoder::default().encode(&self, &mut arguments)?;
         if arguments.len() > ARGUMENTS_BYTES_MAX {
             let what = format!("the arguments of a pipeline are limited to {} MiB", ARGUMENTS_BYTES_MAX >> 20);
             return Err(Error::invalid(what, LARGE_ARGUMENTS_HINT));

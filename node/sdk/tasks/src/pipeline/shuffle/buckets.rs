@@ -1,12 +1,12 @@
 //! Writes the output of a task: one run for each partition of the next stage.
 
-use serde::Serialize;
 use shoal_types::{Fingerprint, Result, TaskReport};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::key::{Key, bucket_of};
+use crate::Value;
 use crate::compute::Finished;
-use crate::encoding::encode;
+use crate::encoding::CheckedEncoder;
 use crate::pipeline::context::TaskContext;
 use crate::run::{FrameStore, RunWriter};
 
@@ -21,13 +21,14 @@ pub(crate) struct Buckets {
     report: TaskReport,
     /// The latest records of each bucket, which the report does not count yet.
     staged: Vec<Vec<u8>>,
+    encoder: CheckedEncoder,
 }
 
 impl Buckets {
     pub(crate) fn new(store: &FrameStore, count: usize) -> Self {
         let writers = (0..count).map(|_| RunWriter::new(store).with_frame_bytes(BUFFER_BYTES / count)).collect();
         let report = TaskReport { rows: vec![0; count], bytes: vec![0; count], ..TaskReport::default() };
-        Self { writers, report, staged: vec![Vec::new(); count] }
+        Self { writers, report, staged: vec![Vec::new(); count], encoder: CheckedEncoder::default() }
     }
 
     pub(crate) fn of_task(task: &TaskContext) -> Self {
@@ -35,27 +36,24 @@ impl Buckets {
     }
 
     /// Writes the output of a task that has one bucket.
-    pub(crate) fn write_all<T: Serialize>(task: &TaskContext, mut rows: impl Iterator<Item = T>) -> Result<Finished> {
+    pub(crate) fn write_all<T: Value>(task: &TaskContext, mut rows: impl Iterator<Item = T>) -> Result<Finished> {
         let mut buckets = Self::of_task(task);
         rows.try_for_each(|row| buckets.push(0, &row))?;
         buckets.finish()
     }
 
     /// Writes each pair to the bucket of its key.
-    pub(crate) fn extend_by_key<K: Key, V: Serialize>(
-        &mut self,
-        mut pairs: impl Iterator<Item = (K, V)>,
-    ) -> Result<()> {
+    pub(crate) fn extend_by_key<K: Key, V: Value>(&mut self, mut pairs: impl Iterator<Item = (K, V)>) -> Result<()> {
         pairs.try_for_each(|pair| self.push(bucket_of(&pair.0, 0, self.writers.len()), &pair))
     }
 
     #[inline]
-    pub(crate) fn push<T: Serialize>(&mut self, bucket: usize, row: &T) -> Result<()> {
+    pub(crate) fn push<T: Value>(&mut self, bucket: usize, row: &T) -> Result<()> {
         let staged = &mut self.staged[bucket];
         let start = staged.len();
         // This byte is reserved for the length, which seldom needs more.
         staged.push(0);
-        encode(row, staged)?;
+        self.encoder.encode(row, staged)?;
         match staged.len() - start - 1 {
             length @ ..0x80 => staged[start] = length as u8,
             _ => return self.flush_with_long_row(bucket, start),
