@@ -5,6 +5,8 @@
 //!
 //! A command removes a flag that seems abandoned before it proceeds. That judgement can be wrong, for example because
 //! of a wrong clock, so the owner of a flag [verifies](RaisedFlag::verify) that it is still there.
+//!
+//! Keys that may not delete cannot remove a flag. A second file then marks it as finished.
 
 use std::fs::File;
 
@@ -16,6 +18,9 @@ const FLAGS: &str = "running";
 
 /// Ends the name of a flag whose owner holds a lock on it. The flags of release 0.5.0 have no lock.
 const LOCKED_SUFFIX: &str = "-locked";
+
+/// Ends the name of the file that marks a flag as finished.
+const FINISHED_SUFFIX: &str = "-finished";
 
 /// What a command is doing to the chunks of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,6 +49,8 @@ pub(crate) struct FoundFlags {
     /// The path of a flag whose command is running.
     pub(crate) running: Option<String>,
     abandoned: Vec<String>,
+    /// The flags that are marked as finished, even if only the mark is left.
+    finished: Vec<String>,
 }
 
 impl Activity {
@@ -51,7 +58,13 @@ impl Activity {
     pub(crate) async fn clear_abandoned_flags(self, folder: &BackupFolder) -> Result<Option<String>, Failure> {
         let found = self.find_flags(folder).await?;
         for file in &found.abandoned {
-            folder.remove(file).await?;
+            withdraw(folder, file).await?;
+        }
+        for file in &found.finished {
+            // The mark must outlast its flag. Keys that may not delete leave both.
+            if folder.remove(file).await.is_err() || folder.remove(&format!("{file}{FINISHED_SUFFIX}")).await.is_err() {
+                break;
+            }
         }
         Ok(found.running)
     }
@@ -59,11 +72,16 @@ impl Activity {
     /// Looks for flags without changing the folder.
     pub(crate) async fn find_flags(self, folder: &BackupFolder) -> Result<FoundFlags, Failure> {
         let mut found = FoundFlags::default();
-        for name in folder.list(FLAGS).await?.into_keys() {
+        let names = folder.list(FLAGS).await?;
+        for name in names.keys().filter(|name| !names.contains_key(&format!("{name}{FINISHED_SUFFIX}"))) {
             let mut parts = name.split('-');
             let since_ms = parts.next().filter(|word| *word == self.word()).and(parts.next());
             let Some(since_ms) = since_ms.and_then(|ms| ms.parse::<u64>().ok()) else { continue };
             let file = format!("{FLAGS}/{name}");
+            if let Some(flag) = file.strip_suffix(FINISHED_SUFFIX) {
+                found.finished.push(flag.to_owned());
+                continue;
+            }
             let is_locked = if name.ends_with(LOCKED_SUFFIX) { folder.is_locked(&file) } else { None };
             let is_recent = timestamps::now_ms().saturating_sub(since_ms) < self.lifetime_ms();
             let is_running = match (self, is_locked) {
@@ -111,13 +129,15 @@ impl Flag {
         Ok(RaisedFlag { flag: self, is_listed, _lock: lock })
     }
 
-    /// Removes the file. A flag that cannot be removed expires.
+    /// Removes the file, or marks it as finished. If neither works, the flag expires.
     pub(crate) async fn lower(&self) {
-        let _ = self.folder.remove(&self.file).await;
+        let _ = withdraw(&self.folder, &self.file).await;
     }
 
     async fn exists(&self) -> Result<bool, Failure> {
-        Ok(self.folder.list(FLAGS).await?.keys().any(|name| format!("{FLAGS}/{name}") == self.file))
+        let names = self.folder.list(FLAGS).await?;
+        let name = &self.file[FLAGS.len() + 1..];
+        Ok(names.contains_key(name) && !names.contains_key(&format!("{name}{FINISHED_SUFFIX}")))
     }
 }
 
@@ -135,4 +155,10 @@ impl RaisedFlag<'_> {
             "check the clocks of the machines that use this folder, and run the command again",
         ))
     }
+}
+
+/// Removes a flag, or else marks it as finished.
+async fn withdraw(folder: &BackupFolder, file: &str) -> Result<(), Failure> {
+    let Err(refusal) = folder.remove(file).await else { return Ok(()) };
+    folder.create_flag(&format!("{file}{FINISHED_SUFFIX}")).await.map(drop).map_err(|_| refusal)
 }

@@ -184,6 +184,19 @@ async fn a_flag_without_a_lock_counts_until_it_expires_and_a_locked_one_at_any_a
 }
 
 #[tokio::test]
+async fn a_flag_that_is_marked_as_finished_stops_nothing_and_is_removed() {
+    let backup = Backup::of(&[&[1], &[2]]).await;
+    let flag = Flag::new(&backup.folder, Activity::Saving);
+    let raised = flag.raise().await.unwrap();
+    let (name, _) = backup.folder.list("running").await.unwrap().into_iter().next().unwrap();
+    backup.plant(&format!("running/{name}-finished"), "");
+    assert!(raised.verify().await.is_err());
+    totals(backup.prune(keep(1)).await);
+    assert_eq!(backup.left().await, (vec![1], vec![2]));
+    assert_eq!(backup.folder.list("running").await.unwrap().len(), 0);
+}
+
+#[tokio::test]
 async fn a_command_notices_that_its_flag_was_removed() {
     let backup = Backup::of(&[]).await;
     let flag = Flag::new(&backup.folder, Activity::Saving);
