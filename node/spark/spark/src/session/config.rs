@@ -128,6 +128,11 @@ pub fn check(key: &str, value: &str) -> Result<()> {
             let is_current = is_among(&["false", "corrected", "exception"]);
             return if is_current { Ok(()) } else { Err(refused("it has the behaviour of Spark 4 only")) };
         }
+        if keys::redirects_storage(key) {
+            return Err(refused(
+                "the peers would use another store: name it with `shoal credentials add`, or in the URL",
+            ));
+        }
         let is_kept = tuning::changes_no_result(key)
             || crate::tables::is_delta_setting(key)
             || keys::OTHER_WAYS.iter().any(|(start, _)| key.starts_with(start));

@@ -140,3 +140,14 @@ pub(super) const OTHER_WAYS: &[(&str, &str)] = &[
     ("spark.jars", "it runs no JVM, and reads Delta, Parquet, CSV and JSON by itself"),
     ("spark.sql.warehouse.dir", "the table d.t is the folder d/t"),
 ];
+
+/// Whether a key of Hadoop's file systems chooses the server or the encryption. Ignoring it would misplace data.
+pub(super) fn redirects_storage(key: &str) -> bool {
+    const PARTS: [&str; 6] = ["endpoint", "encryption", "defaultFS", "default.name", "root.url", "namenode"];
+    let key = key.strip_prefix("spark.hadoop.").unwrap_or(key);
+    // A region and the endpoint of a token belong to the credentials.
+    (key.starts_with("fs.") || key.starts_with("dfs."))
+        && PARTS.iter().any(|part| key.contains(part))
+        && !key.ends_with("endpoint.region")
+        && !key.contains("oauth2")
+}
