@@ -85,7 +85,7 @@ fn compressed_text_is_unpacked_whatever_its_name() {
 }
 
 #[test]
-fn each_split_of_a_csv_gets_the_header_or_the_user_is_told() {
+fn each_split_of_a_csv_gets_the_header_or_it_is_not_split() {
     let row = |n| format!("{n},\"{}\nmore\"\n", "x".repeat(1_000));
     let csv: String = std::iter::once("id,\"a\nnote\"\n".to_owned()).chain((0..30_000).map(row)).collect();
     everywhere(|site| {
@@ -107,7 +107,8 @@ fn each_split_of_a_csv_gets_the_header_or_the_user_is_told() {
             "1",
         ]);
         assert_eq!(lines.0, "60000\n");
-        let (_, told) = site.run(&["--input", "in/", "wc -l"]);
+        let (lines, told) = site.run(&["--input", "in/", "tail -n +3 | wc -l"]);
+        assert_eq!(lines, "60000\n");
         assert!(told.contains("--header") && told.contains("in/long.csv"), "{told}");
     });
 }

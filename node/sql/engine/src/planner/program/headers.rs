@@ -1,4 +1,4 @@
-//! Gives each split of a file the file's header, or warns that only the first has it.
+//! Finds the header of a file, and gives it to each split.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,13 +9,10 @@ use shoal_tables::csv::{CsvOptions, HEAD_BYTES, SniffedHeader, separator};
 use shoal_tables::scan::{Compression, read_prefix};
 use shoal_tables::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 use shoal_tables::table::Split;
-use shoal_types::{Error, Format, ProgramReport, Result};
+use shoal_types::{Error, Format, Result};
 
 /// The longest header. Each task gets it with its plan.
 const HEADER_BYTES_MAX: usize = 4 << 20;
-
-/// So many split files are looked at for a header that nobody asked for.
-const INSPECTED_FILES_MAX: usize = 4;
 
 /// The feed with which each split that does not begin its file gets the header first.
 pub(super) async fn repeat_headers(
@@ -39,29 +36,13 @@ pub(super) async fn repeat_headers(
     })
 }
 
-/// Warns if a CSV file with a header is split.
-pub(super) async fn warn_of_headers(
-    snapshots: &[FileSnapshot],
-    tasks: &[Vec<Split>],
-    store: &Arc<SnapshotStore>,
-    report: &mut ProgramReport,
-) -> Result<()> {
-    for snapshot in split_files(tasks)
-        .into_iter()
-        .map(|file| &snapshots[file])
-        .filter(|snapshot| is_csv(snapshot))
-        .take(INSPECTED_FILES_MAX)
-    {
-        let text = prefix(snapshot, store, HEAD_BYTES).await?;
-        if SniffedHeader::of_head(&snapshot.name, &text, &CsvOptions::default()).is_ok_and(|head| head.has_header) {
-            report.warn(&format!(
-                "only the first part of a split file has its header; --header gives it to each: '{}' seems to have one",
-                snapshot.name
-            ));
-            break;
-        }
+/// Whether a file is CSV with a header.
+pub(super) async fn has_header(snapshot: &FileSnapshot, store: &Arc<SnapshotStore>) -> Result<bool> {
+    if !is_csv(snapshot) {
+        return Ok(false);
     }
-    Ok(())
+    let text = prefix(snapshot, store, HEAD_BYTES).await?;
+    Ok(SniffedHeader::of_head(&snapshot.name, &text, &CsvOptions::default()).is_ok_and(|head| head.has_header))
 }
 
 /// Whether a file is CSV, in which a record may have several lines.

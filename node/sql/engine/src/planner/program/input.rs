@@ -21,7 +21,7 @@ use shoal_tables::table::{Split, TABLE_FILES_MAX};
 use shoal_types::{Error, ProgramInput, ProgramReport, Result};
 
 use super::ProgramRequest;
-use super::headers::{repeat_headers, warn_of_headers};
+use super::headers::repeat_headers;
 use super::resume::{ExistingOutput, split_id, split_output};
 use super::splits::{LineSplitter, TASKS_MAX, group_by_count};
 
@@ -80,11 +80,12 @@ impl InputPlanner<'_> {
     async fn lines(&mut self, task_bytes_max: u64) -> Result<Mapping> {
         let ProgramRequest { job, terms, .. } = self.request;
         let options = &job.options;
-        let splitter = LineSplitter {
+        let mut splitter = LineSplitter {
             snapshots: &self.snapshots,
             store: &self.store,
             task_bytes_max,
-            respects_quotes: options.repeats_header,
+            repeats_header: options.repeats_header,
+            report: &mut self.report,
         };
         // One process may then fail, be skipped or leave files, whatever the others of its task do.
         let is_named_by_split = job.output.is_some()
@@ -101,7 +102,6 @@ impl InputPlanner<'_> {
         let feed = if options.repeats_header {
             repeat_headers(&self.snapshots, &tasks, &self.store).await?
         } else {
-            warn_of_headers(&self.snapshots, &tasks, &self.store, &mut self.report).await?;
             ProgramFeed::Lines { headers: Vec::new(), header_of: Vec::new() }
         };
         Ok((self.scan(&tasks, true)?, feed, names))

@@ -6,9 +6,9 @@ use shoal_tables::csv::{HEAD_BYTES, separator};
 use shoal_tables::scan::{Compression, MAGIC_BYTES};
 use shoal_tables::snapshot::{FileSnapshot, SnapshotSource, SnapshotStore};
 use shoal_tables::table::{Split, align_remote_to_records, align_to_records};
-use shoal_types::{Error, Format, Result};
+use shoal_types::{Error, Format, ProgramReport, Result};
 
-use super::headers::{is_csv, prefix};
+use super::headers::{has_header, is_csv, prefix};
 
 /// A job has about this many map tasks, before they grow to the size of a scan's.
 /// Programs take longer for their bytes than queries do.
@@ -32,13 +32,14 @@ pub(super) struct LineSplitter<'a> {
     pub(super) store: &'a Arc<SnapshotStore>,
     /// The bytes that a task reads at most, while there are few tasks.
     pub(super) task_bytes_max: u64,
-    /// Whether a newline within the quotes of a CSV file ends no line. This reads a local file whole.
-    pub(super) respects_quotes: bool,
+    /// Whether each part gets the header. A CSV file is then cut only outside quotes, which reads a local one whole.
+    pub(super) repeats_header: bool,
+    pub(super) report: &'a mut ProgramReport,
 }
 
 impl LineSplitter<'_> {
     /// Tasks of about the same cost.
-    pub(super) async fn balanced_tasks(&self) -> Result<Vec<Vec<Split>>> {
+    pub(super) async fn balanced_tasks(&mut self) -> Result<Vec<Vec<Split>>> {
         let total = self.snapshots.iter().map(|snapshot| snapshot.bytes + START_BYTES).sum::<u64>();
         let target = self.target(total, MAP_BYTES_MIN);
         let mut splits = Vec::new();
@@ -50,7 +51,7 @@ impl LineSplitter<'_> {
 
     /// Splits that depend on their own file alone, so that they are the same when a job resumes
     /// with other files changed or added.
-    pub(super) async fn stable_splits(&self) -> Result<Vec<Split>> {
+    pub(super) async fn stable_splits(&mut self) -> Result<Vec<Split>> {
         let mut splits = Vec::new();
         for (file, snapshot) in self.snapshots.iter().enumerate() {
             let target = self.target(snapshot.bytes, STABLE_SPLIT_BYTES_MIN);
@@ -65,7 +66,7 @@ impl LineSplitter<'_> {
     }
 
     /// The parts of a file that begin and end where lines do. A compressed file is one part.
-    async fn cut(&self, file: usize, target: u64) -> Result<Vec<Split>> {
+    async fn cut(&mut self, file: usize, target: u64) -> Result<Vec<Split>> {
         let snapshot = &self.snapshots[file];
         let may_be_cut = match &snapshot.source {
             SnapshotSource::Object(manifest) => {
@@ -80,6 +81,14 @@ impl LineSplitter<'_> {
         {
             return Ok(vec![Split { file, start: 0, end: snapshot.bytes }]);
         }
+        // A program that skips its first line would lose a row of each later part.
+        if !self.repeats_header && has_header(snapshot, self.store).await? {
+            if snapshot.bytes > STABLE_SPLIT_BYTES_MIN {
+                self.report
+                    .warn(&format!("'{}' has a header, so one process reads it; --header splits it", snapshot.name));
+            }
+            return Ok(vec![Split { file, start: 0, end: snapshot.bytes }]);
+        }
         let ranges = match &snapshot.source {
             SnapshotSource::Object(manifest) => {
                 manifest.offsets().map(|(at, chunk)| (at, at + u64::from(chunk.bytes))).collect()
@@ -87,7 +96,7 @@ impl LineSplitter<'_> {
             SnapshotSource::Member(_) | SnapshotSource::Lost(_) => vec![(0, snapshot.bytes)],
             SnapshotSource::Remote(_) => {
                 let mut delimiter = None;
-                if self.respects_quotes && is_csv(snapshot) {
+                if self.repeats_header && is_csv(snapshot) {
                     delimiter =
                         Some(separator(&snapshot.name, &prefix(snapshot, self.store, HEAD_BYTES).await?, false));
                 }
@@ -95,7 +104,7 @@ impl LineSplitter<'_> {
             }
             SnapshotSource::Local { path, .. } => {
                 let (path, bytes) = (path.clone(), snapshot.bytes);
-                let csv = (self.respects_quotes && is_csv(snapshot)).then(|| snapshot.name.clone());
+                let csv = (self.repeats_header && is_csv(snapshot)).then(|| snapshot.name.clone());
                 tokio::task::spawn_blocking(move || align_to_records(&path, bytes, target, csv.as_deref()))
                     .await
                     .map_err(|error| Error::bug(format!("cutting a file was interrupted: {error}")))?
