@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
 import tempfile
@@ -79,6 +80,17 @@ def test_the_last_call_wins_a_name_though_it_ends_first(workers: shoal.Mesh) -> 
     workers.submit(save, "best", "last").result()
     slow.result()
     assert files() == {"best": "last"}
+
+
+def test_files_go_to_the_folder_in_which_their_call_was_submitted(workers: shoal.Mesh) -> None:
+    futures = []
+    for name in ("a", "b"):
+        os.mkdir(name)
+        with contextlib.chdir(name):
+            futures.append(workers.submit(save, "model", name))
+    for future in futures:
+        future.result()
+    assert files() == {"a/model": "a", "b/model": "b"}
 
 
 def test_appended_lines_of_all_calls_are_kept(workers: shoal.Mesh) -> None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import ctypes
 import itertools
 import os
+import sys
 import threading
 import time
 import uuid
@@ -32,10 +34,7 @@ class Destination(NamedTuple):
 
     @classmethod
     def next(cls) -> Destination:
-        try:
-            return cls(os.getcwd(), next(_numbers))
-        except FileNotFoundError:
-            return cls(None, next(_numbers))
+        return cls(_working_directory(), next(_numbers))
 
     def save(self, function: str, files: list[LeftFile]) -> None:
         """Saves the files, or none if one would replace a file of the user. Later work wins a name."""
@@ -74,6 +73,19 @@ class Destination(NamedTuple):
             _writers[path] = max(self.number, _writers.get(path, -1))
             marked_ns = time.time_ns() // _MILLISECOND_NS * _MILLISECOND_NS + _MARK_NS
             os.utime(path, ns=(marked_ns, marked_ns))
+
+
+if sys.platform == "win32":
+    _working_directory = os.getcwd
+else:
+    _getcwd = ctypes.PyDLL(None).getcwd
+    _getcwd.argtypes, _getcwd.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_char_p
+    _buffer = ctypes.create_string_buffer(4096)
+
+    def _working_directory() -> str | None:
+        """``os.getcwd`` releases the GIL, which halves the rate of ``submit``. ``None`` if the folder was deleted."""
+        path = _getcwd(_buffer, len(_buffer))
+        return path and os.fsdecode(path)
 
 
 def _would_replace_own(path: Path, file: LeftFile) -> bool:
