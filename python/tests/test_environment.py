@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import os
 import sys
+import time
 from contextlib import suppress
 from typing import Any
 
@@ -73,6 +74,8 @@ def test_without_a_mesh_variables_are_inherited_as_they_change(monkeypatch: pyte
     assert [WAYS[way](here) for way in ("submit", "map", "actor")] == ["19"] * 3
     monkeypatch.setenv("TAX_RATE", "7")
     assert WAYS["submit"](here) == "7"
+    monkeypatch.setenv("TZ", "JST-9")
+    assert here.submit(lambda: time.localtime(0).tm_hour).result() == 9
     monkeypatch.delenv("TAX_RATE")
     assert WAYS["submit"](here) == "0"
 

@@ -165,6 +165,7 @@ def test_a_long_seed_that_was_parsed_from_text_is_kept(workers: shoal.Mesh) -> N
     first, second = generator(), generator()
     runs = [[workers.submit(lambda rng: rng.random(), its).result() for _ in range(3)] for its in (first, second)]
     assert runs[0] == runs[1] and len(set(runs[0])) == 3 and runs[0][0] == generator().random()
+    assert {workers.submit(lambda rng: rng.random(), generator()).result() for _ in range(20)} == {runs[0][0]}
 
 
 def test_a_seed_holds_for_its_call_alone(workers: shoal.Mesh) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import importlib
 import logging
 import os
 import tempfile
@@ -18,6 +19,8 @@ from joblib import Parallel, delayed
 import shoal
 from shoal._calls.left_files import Destination
 from shoal._worker.left_files import CALL_BYTES_MAX
+
+from .conftest import Write
 
 pytestmark = pytest.mark.usefixtures("folder")
 
@@ -111,6 +114,56 @@ def test_appended_lines_of_all_calls_are_kept(workers: shoal.Mesh) -> None:
     assert found == {"lines": ["0", "1", "2", "3", "mine"], "log": ["0", "1", "2", "3"], "last": ["3"]}
 
 
+def test_a_log_that_stays_open_gets_the_lines_of_all_calls(workers: shoal.Mesh, write: Write) -> None:
+    def log(n: int) -> None:
+        logger = logging.getLogger("of a call")
+        if not logger.handlers:
+            logger.addHandler(logging.FileHandler("calls.log", "w"))
+        logger.warning(n)
+
+    class Model:
+        def __init__(self) -> None:
+            self.log = open("model.log", "w")  # noqa: SIM115
+
+        def __call__(self, batch: Any) -> None:
+            print(batch["n"][0], file=self.log)
+
+    text = "import logging\nlogging.getLogger(__name__).addHandler(logging.FileHandler('import.log'))"
+    write({"logged.py": f"{text}\ndef log(n): logging.getLogger(__name__).warning(n)"})
+    module = importlib.import_module("logged")
+    workers.submit(save, "of an earlier run", "old").result()
+    os.rename("of an earlier run", "model.log")
+    for n in range(1, 9):
+        workers.submit(log, n).result()
+        workers.submit(module.log, n).result()
+    workers.map(Model, [{"n": n} for n in range(1, 9)], rows_per_task=1).rows()
+    for name in ("calls.log", "import.log", "model.log"):
+        assert sorted(Path(name).read_text().split()) == list("12345678"), name
+    logging.getLogger("logged").handlers.pop().close()
+
+
+def test_an_actor_saves_the_files_that_its_methods_change(workers: shoal.Mesh) -> None:
+    class Trainer:
+        def __init__(self) -> None:
+            save("download")
+            save("models/state", "")
+
+        def train(self, step: str) -> None:
+            tempfile.mkstemp()
+            save("models/state", Path("models/state").read_text() + step)
+
+    with workers.actor(Trainer) as trainer:
+        for step in "ab":
+            trainer.train(step).result()
+        assert files() == {"models/state": "ab"}
+
+
+def test_a_missing_folder_is_explained(workers: shoal.Mesh) -> None:
+    os.mkdir("models")
+    with pytest.raises(FileNotFoundError, match="started in an empty folder"):
+        workers.submit(lambda: Path("models/a").write_text("")).result()
+
+
 def test_only_a_file_that_shoal_has_saved_is_replaced(workers: shoal.Mesh) -> None:
     workers.submit(save, "model", "one").result()
     # Another run of the program knows it by its mark.
@@ -128,7 +181,7 @@ def test_no_file_is_saved_outside_the_folder(tmp_path_factory: pytest.TempPathFa
     os.symlink(outside, "link")
     for name in ("link/file", f"../{outside.name}/file", f"{outside}/file"):
         with pytest.raises(shoal.Error, match="leads out of"):
-            Destination.next().save("f", [(name, b"", False, False)])
+            Destination.next().save("f", [(name, b"", False, "replace")])
     assert not os.listdir(outside)
 
 

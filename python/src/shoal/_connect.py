@@ -118,8 +118,9 @@ def _is_in_call() -> bool:
 
 def _is_run_by_peer() -> bool:
     """A peer gives each process one scratch folder as its home and for temporary files. Tasks also get their job."""
-    home = os.environ.get("HOME")
-    return "SHOAL_JOB" in os.environ or ("SHOAL_CACHE" in os.environ and home == os.environ.get("TMPDIR", ""))
+    scratch = os.environ.get("TMPDIR", "")
+    is_scratch = os.environ.get("HOME") in (scratch, os.path.dirname(scratch))
+    return "SHOAL_JOB" in os.environ or ("SHOAL_CACHE" in os.environ and is_scratch)
 
 
 def _named_peers(address: str | Sequence[str] | None) -> tuple[str, ...]:

@@ -7,6 +7,7 @@ import threading
 from typing import Any
 
 from .._calls.futures import Call
+from .._calls.left_files import Destination
 from .._calls.raised import error_of_outcome
 from .._error import Error
 from .._pickling.function import Function
@@ -31,6 +32,7 @@ class ActorCall(Call):
         self._method = method
         self._bytes = FUTURE_BYTES + sum(len(bytes_of(part)) for part in arguments.parts())
         self._is_withdrawn = False
+        self._destination: Destination = Destination.next()
 
     def result(self, timeout: float | None = None) -> Any:
         self.exception(timeout)
@@ -72,6 +74,13 @@ class ActorCall(Call):
     def _take_reply(self, kind: int, data: bytes) -> BaseException | None:
         """Returns its exception, if it has one."""
         failure: BaseException | None
+        if kind == Outcome.WITH_FILES:
+            files, kind, data = pickle.loads(data)
+            try:
+                self._destination.save(self._function.name, files)
+            except Error as error:
+                self._end(error=error)
+                return error
         try:
             value = load(data, self._named)
         except Exception as error:  # noqa: BLE001, a pickle can raise anything

@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from .._error import Error
 from .._worker.left_files import LeftFile, name_some
+from .._worker.open_files import Mode
 
 #: A saved file has these nanoseconds within the millisecond of its modification time, until somebody changes it.
 _MARK_NS = 271_800
@@ -59,7 +60,8 @@ class Destination(NamedTuple):
         return path
 
     def _write(self, path: Path, file: LeftFile) -> None:
-        _, content, is_executable, is_appended = file
+        _, content, is_executable, mode = file
+        is_appended = _is_appended(path, mode)
         if _writers.get(path, -1) > self.number and not is_appended:
             return
         is_own = path.exists() and not _was_saved(path)
@@ -88,9 +90,13 @@ else:
         return path and os.fsdecode(path)
 
 
+def _is_appended(path: Path, mode: Mode) -> bool:
+    return mode == "append" or (mode == "continue" and path in _writers)
+
+
 def _would_replace_own(path: Path, file: LeftFile) -> bool:
-    _, content, _, is_appended = file
-    if is_appended or not path.exists() or _was_saved(path):
+    _, content, _, mode = file
+    if _is_appended(path, mode) or not path.exists() or _was_saved(path):
         return False
     return path.stat().st_size != len(content) or path.read_bytes() != content
 

@@ -20,15 +20,15 @@ from .._worker.scope import module_variable
 #: numpy seeds a generator with 128 random bits. A seed with fewer than so many is the user's.
 RANDOM_SEED_BITS_MIN = 96
 
-#: The number of long seeds whose calls are counted.
-SEEDS_MAX = 100_000
+#: The number of generators with long seeds whose calls are counted.
+GENERATORS_MAX = 10_000
 
 _WORD = 0xFFFFFFFF
 
-#: The number of calls that have got each long seed, the most recent last.
-_calls_by_seed: dict[int, int] = {}
-#: While one call is packed: its number for each long seed in it.
-_numbers_of_call: ContextVar[dict[int, int] | None] = ContextVar("numbers_of_call", default=None)
+#: The number of calls that have got each such bit generator, the most recent last.
+_calls_by_generator: dict[Any, int] = {}
+#: While one call is packed: its number for each of those in it.
+_numbers_of_call: ContextVar[dict[Any, int] | None] = ContextVar("numbers_of_call", default=None)
 
 
 @contextmanager
@@ -62,15 +62,14 @@ def reduce_generator(value: Any) -> Any:
 
 
 def _number_of_call(bits: Any) -> int | None:
-    """The number of earlier calls with this seed. ``None`` if many calls may load the pickle."""
-    # The same seed in another generator starts again, as it does in the program.
-    numbers, seed = _numbers_of_call.get(), hash((id(bits), bits._seed_seq.entropy))
-    if numbers is not None and seed not in numbers:
-        numbers[seed] = _calls_by_seed.pop(seed, 0)
-        _calls_by_seed[seed] = numbers[seed] + 1
-        if len(_calls_by_seed) > SEEDS_MAX:
-            del _calls_by_seed[next(iter(_calls_by_seed))]
-    return None if numbers is None else numbers[seed]
+    """The number of earlier calls with this generator. ``None`` if many calls may load the pickle."""
+    numbers = _numbers_of_call.get()
+    if numbers is not None and bits not in numbers:
+        numbers[bits] = _calls_by_generator.pop(bits, 0)
+        _calls_by_generator[bits] = numbers[bits] + 1
+        if len(_calls_by_generator) > GENERATORS_MAX:
+            _calls_by_generator.pop(next(iter(_calls_by_generator)), None)
+    return None if numbers is None else numbers[bits]
 
 
 def _is_unseeded(bits: Any) -> bool:

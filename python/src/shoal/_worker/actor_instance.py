@@ -6,8 +6,10 @@ import faulthandler
 import gc
 import inspect
 import os
+import pickle
 import platform
 import sys
+import tempfile
 import types
 import weakref
 from contextlib import suppress
@@ -17,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Callable
 from . import classes, environment, log_levels, scope  # noqa: F401, pickles name their hooks
 from .actor_exit import flushing_files, run_exit_handlers
 from .control import Outcome
+from .left_files import CALL_BYTES_MAX, LeftFiles
 from .outcomes import dump, dump_raised
 from .refusal import Refusal
 from .surroundings import Surroundings
@@ -40,7 +43,10 @@ class Instance:
         self._scope = scope.Scope({}).__enter__()
         self._sentinels = self._scope.sentinels
         self._loop: ActorLoop | None = None
-        self._surroundings = Surroundings(os.path.abspath("work"))
+        folder = os.path.abspath("work")
+        os.environ["TMPDIR"] = tempfile.tempdir = tempfile.mkdtemp()
+        self._surroundings = Surroundings(folder)
+        self._left_files = LeftFiles(folder)
         hook(fill_class)
         faulthandler.enable(2)
 
@@ -49,6 +55,8 @@ class Instance:
             with environment.checked_reads():
                 value = (self._call_method if self.is_built else self._build)(target, arguments)
             outcome = Outcome.VALUE, dump(value, self._scope.sentinels)
+            if files := self._left_files.collect(CALL_BYTES_MAX):
+                outcome = Outcome.WITH_FILES, pickle.dumps((files, int(Outcome.VALUE), outcome[1]))
         except Refusal as refusal:
             outcome = Outcome.REFUSED, dump(refusal.args)
         except BaseException as error:  # noqa: BLE001, it is the outcome
@@ -81,6 +89,7 @@ class Instance:
         is_async = any(inspect.iscoroutinefunction(its) for base in cls.__mro__ for its in vars(base).values())
         build = partial(cls, *args, **kwargs)
         self._object = self._event_loop().call_inside(build) if is_async else build()
+        self._left_files.keep_for_object()
         self.is_built = True
 
     def _call_method(self, name: str, arguments: Wire) -> Any:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+import time
 import types
 from typing import Any, TypedDict
 
@@ -30,6 +31,7 @@ def adopt(environment: Environment) -> None:
     """Sets the variables. The program's own code then fails if it reads one that only the program has."""
     global withheld
     os.environ.update(environment["values"])
+    time.tzset()
     withheld = frozenset(environment["others"]).difference(os.environ)
     os.environ.__class__ = _GuardedEnviron
 

@@ -30,6 +30,9 @@ from .wire import Source
 #: Lists of sources that are kept unpickled.
 BUNDLES_MAX = 64
 
+#: Imports run in a temporary folder whose name begins so.
+IMPORT_FOLDER_PREFIX = "imports-"
+
 _GUARD_HINT = "move that statement into a function, or below: if __name__ == '__main__'"
 
 #: The modules that a value needs, by name: an id of the version, and the source unless it cannot be imported.
@@ -138,7 +141,7 @@ class _Importer(SourceFinder):
         undo.callback(sys.meta_path.remove, self)
         # The first call too begins in an empty folder.
         undo.callback(os.chdir, os.getcwd())
-        os.chdir(tempfile.mkdtemp(prefix="imports-"))
+        os.chdir(tempfile.mkdtemp(prefix=IMPORT_FOLDER_PREFIX))
         undo.enter_context(guard_files(self._sources))
 
     def find_spec(self, name: str, *_: object) -> importlib.machinery.ModuleSpec | None:

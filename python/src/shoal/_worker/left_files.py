@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import builtins
-import io
 import os
 import stat
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any
 
+from .open_files import Mode, OpenFiles
 from .refusal import Refusal
 
 #: The most files that one call or task may leave, and their most bytes together.
@@ -20,8 +18,8 @@ TASK_BYTES_MAX = 32 << 20
 #: An error names at most so many files.
 NAMES_MAX = 3
 
-#: A relative path, the content, whether it is executable, and whether the content is to be appended.
-LeftFile = tuple[str, bytes, bool, bool]
+#: A relative path, the content, whether it is executable, and how the content is to be written.
+LeftFile = tuple[str, bytes, bool, Mode]
 
 #: Libraries download to these folders of the home folder.
 _DOWNLOAD_FOLDERS = frozenset({"gensim-data", "nltk_data", "scikit_learn_data", "tensorflow_datasets"})
@@ -35,26 +33,28 @@ class LeftFiles:
         self._folder = os.path.realpath(folder)
         self._home = os.path.dirname(self._folder)
         self._home_names = set(os.listdir(self._home))
-        #: The size and modification time of the files that the program has, or that belong to a mapped object.
+        #: The size and modification time of the files that the program has, or that a constructor has made.
         self._known: dict[str, tuple[int, int]] = {}
-        self._own: set[str] = set()
-        self._open = builtins.open = io.open = _NotingOpen()
+        self._open = OpenFiles(self._folder)
 
     def collect(self, bytes_max: int) -> list[LeftFile]:
         """Reads the new files. Raises a refusal if they are too large, or lie in the home folder."""
-        if _is_untouched(self._folder) and _is_untouched(self._home):
+        if self._open.is_idle() and _is_untouched(self._folder) and _is_untouched(self._home):
             return []
         if beside := self._take_from_home():
             what = f"files in the home folder of a peer's process would be deleted: {name_some(beside)}"
-            raise Refusal(what, "write results under a relative name, and downloads to SHOAL_CACHE")
-        found = {path: its for path, its in _files_in(self._folder) if path not in self._own}
+            raise Refusal(what, "write results below the working directory, and downloads to SHOAL_CACHE")
+        self._open.follow_unclosed()
+        found = dict(_files_in(self._folder))
         changed = {path: its for path, its in found.items() if self._known.get(path) != _stamp_of(its)}
+        changed = {path: its for path, its in changed.items() if not self._open.is_followed(path)}
         if len(changed) > FILES_MAX or sum(its.st_size for its in changed.values()) > bytes_max:
             largest = sorted(changed, key=lambda path: -changed[path].st_size)
             names = name_some(list(map(self._name_of, largest)))
             limit = f"{FILES_MAX:,} files or {bytes_max >> 20} MiB"
             raise Refusal(f"the files that the work wrote exceed {limit}: {names}", _ELSEWHERE)
         files = [self._read(path, status) for path, status in sorted(changed.items())]
+        files += [(name, added, False, mode) for name, mode, added in self._open.take_new_text()]
         self._known = {path: _stamp_of(its) for path, its in found.items()}
         self._open.appends.clear()
         return files
@@ -66,22 +66,26 @@ class LeftFiles:
             raise Refusal(what, _ELSEWHERE)
 
     def keep_for_object(self) -> None:
-        """Leaves the present files to the mapped object whose constructor has made them."""
-        self._own = {path for path, _ in _files_in(self._folder)}
+        """Leaves the present files to the object whose constructor has made them, until they change."""
+        self._open.follow_unclosed()
+        self._known = {path: _stamp_of(its) for path, its in _files_in(self._folder)}
+        self._open.appends.clear()
         self._home_names = set(os.listdir(self._home))
 
     def forget(self, *, has_failed: bool) -> None:
-        """Call it when the working directory is emptied."""
+        """Call it before the working directory is emptied."""
         if has_failed:
             self._take_from_home()
+            self._open.follow_unclosed()
         self._known.clear()
         self._open.appends.clear()
 
     def _read(self, path: str, status: os.stat_result) -> LeftFile:
         is_appended = self._open.appends.get(path, False)
+        mode: Mode = "append" if is_appended else "replace"
         with open(path, "rb") as file:
             file.seek(self._known.get(path, (0, 0))[0] if is_appended else 0)
-            return self._name_of(path), file.read(), bool(status.st_mode & stat.S_IXUSR), is_appended
+            return self._name_of(path), file.read(), bool(status.st_mode & stat.S_IXUSR), mode
 
     def _name_of(self, path: str) -> str:
         return os.path.relpath(path, self._folder)
@@ -100,26 +104,6 @@ class LeftFiles:
 def name_some(names: list[str]) -> str:
     more = f" and {len(names) - NAMES_MAX:,} more" if len(names) > NAMES_MAX else ""
     return ", ".join(names[:NAMES_MAX]) + more
-
-
-class _NotingOpen:
-    """Stands in for ``open``, and notes which files are only appended to. An audit hook would slow every ``id()``."""
-
-    def __init__(self) -> None:
-        self.__wrapped__ = open
-        self.__module__ = "builtins"
-        self.__name__ = self.__qualname__ = "open"
-        self.appends: dict[str, bool] = {}
-
-    def __call__(self, file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> Any:
-        opened = self.__wrapped__(file, mode, *args, **kwargs)
-        if not isinstance(file, int) and set(mode) & set("awx"):
-            path = os.path.realpath(os.fsdecode(file))
-            self.appends[path] = "a" in mode and self.appends.get(path, True)
-        return opened
-
-    def __reduce__(self) -> str:
-        return "open"
 
 
 def _files_in(folder: str, names: set[str] | None = None) -> Iterator[tuple[str, os.stat_result]]:

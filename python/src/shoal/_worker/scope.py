@@ -101,7 +101,12 @@ class Scope(SourceFinder):
         self.modules, self.inputs, self.borrowed = {}, [], []
 
     def explain(self, error: BaseException) -> None:
-        """Adds a note to an exception that a write to the copy of a memory map may have caused."""
+        """Adds a note to an exception that the call's distance from the program may have caused."""
+        if isinstance(error, FileNotFoundError) and not os.path.isabs(str(error.filename or "/")):
+            error.add_note(
+                "This call has started in an empty folder, without your program's files and folders. "
+                "Pass it what it reads, and call os.makedirs inside it."
+            )
         if self.mapped_files and isinstance(error, ValueError):
             error.add_note(
                 f"This call has a read-only copy of the numpy.memmap of {', '.join(sorted(self.mapped_files))}, "
