@@ -130,3 +130,54 @@ fn a_view_keeps_the_schema_zone_variables_and_macros_of_its_session() {
     caught_up(&mesh.peers[0], "live/hours");
     assert_eq!(rows(&mesh.peers[0], "FROM live.hours"), ["9,18"]);
 }
+
+#[test]
+fn a_view_waits_for_a_quiet_input_until_its_source_may_be_idle() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    let columns = "(id INT, at TIMESTAMP, WATERMARK FOR at AS at)";
+    rows(
+        peer,
+        &format!(
+            "CREATE SOURCE live.orders {columns}; CREATE SOURCE live.payments {columns};
+             CREATE MATERIALIZED VIEW live.unpaid AS SELECT o.id, p.id AS paid FROM live.orders o LEFT JOIN live.payments p
+             ON p.id = o.id AND p.at BETWEEN o.at AND o.at + INTERVAL '1 minute' EMIT ON WINDOW CLOSE;
+             INSERT INTO live.payments VALUES (9, '2026-01-01 10:00:00');
+             INSERT INTO live.orders VALUES (1, '2026-01-01 10:00:00'), (2, '2026-01-01 11:00:00')"
+        ),
+    );
+    let waiting = || peer.json(&["health", "--json"])["waiting_views"]["live/unpaid"].as_str().map(str::to_owned);
+    assert!(wait("the view to wait", waiting).contains("'live/payments'"));
+    assert!(peer.ok(&["health"]).contains("the view 'live/unpaid' waits for 'live/payments'"));
+    assert_eq!(rows(peer, "SELECT id FROM live.unpaid"), [""; 0]);
+
+    assert!(peer.fails(1, &["sql", "ALTER SOURCE live.payments SET (retention = '1 day')"]).contains("no option"));
+    rows(peer, "ALTER SOURCE live.payments SET (idle = '1 second')");
+    wait("the first order", || (rows(peer, "SELECT id FROM live.unpaid") == ["1"]).then_some(()));
+    assert!(peer.ok(&["sql", "SHOW CREATE SOURCE live.payments", "--format", "csv"]).contains("SET (idle"));
+}
+
+#[test]
+fn concurrent_updates_of_a_keyed_source_all_count() {
+    let mesh = Mesh::of(2);
+    let peer = &mesh.peers[0];
+    rows(peer, "CREATE SOURCE live.stock (item VARCHAR PRIMARY KEY, n INT); INSERT INTO live.stock VALUES ('tea', 0)");
+    thread::scope(|scope| {
+        for peer in mesh.peers.iter().cycle().take(4) {
+            let statements = "UPDATE live.stock SET n = n + 1 WHERE item = 'tea'; INSERT INTO live.stock VALUES ('jam', 1)";
+            scope.spawn(move || (0..5).for_each(|_| drop(rows(peer, statements))));
+        }
+    });
+    assert_eq!(rows(peer, "FROM live.stock ORDER BY item"), ["jam,1", "tea,20"]);
+}
+
+#[test]
+fn a_new_sink_refuses_a_table_with_rows_unless_they_are_to_stay() {
+    let mesh = Mesh::of(1);
+    let peer = &mesh.peers[0];
+    rows(peer, "CREATE SOURCE live.orders (id INT); CREATE TABLE lake.orders AS SELECT 1::INT AS id");
+    let sink = "CREATE SINK live.archive FROM live.orders WITH (connector = 'delta', table = 'lake.orders'";
+    assert!(peer.fails(1, &["sql", &format!("{sink})")]).contains("keep_rows"));
+    rows(peer, &format!("{sink}, keep_rows = 'true'); INSERT INTO live.orders VALUES (2)"));
+    wait("the new row", || (rows(peer, "FROM lake.orders ORDER BY id") == ["1", "2"]).then_some(()));
+}

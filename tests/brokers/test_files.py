@@ -24,7 +24,7 @@ def test_each_file_is_read_once_whatever_its_name_and_format(mesh: Streams) -> N
     put("a/early.jsonl.gz", gzip.compress(b'{"n": 2}\n{"n": 3}\n'))
     put("z.parquet", parquet.getvalue())
     put("broken.parquet", b"PAR1 and no more")
-    put("m.csv", b"n\n-1\n")
+    put("m.csv", b"n\n0\n-1\n")
     mesh.holds("@/t", range(6))
     origins = [(mesh.named(f"@/inbox/{it}"),) for it in ["broken.parquet", "m.csv", "m.csv, line 3"]]
     mesh.shows("SELECT origin FROM '@/t.errors' ORDER BY origin", origins)
@@ -147,3 +147,52 @@ def test_a_source_says_that_its_folder_is_empty_or_a_file(mesh: Streams) -> None
     put_file(mesh, "a.csv", b"n\n1\n")
     eventually(lambda: mesh.state("@/t")["waits_for"], None)
     assert "it is a file" in mesh.error(f"CREATE SOURCE '@/u' (n BIGINT) {FILES.replace('inbox/', 'inbox/a.csv')}")
+
+
+def lines(*numbers: int) -> bytes:
+    return b"".join(b'{"n": %d}\n' % n for n in numbers)
+
+
+def test_a_rotated_log_and_its_successor_give_each_line_once(mesh: Streams) -> None:
+    put_file(mesh, "app.jsonl", lines(0, 1))
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) {FILES.replace('100 ms', '1 second')}")
+    mesh.holds("@/t", range(2))
+    # It gets a last line and another name.
+    put_file(mesh, "app.jsonl", lines(0, 1, 2))
+    mesh.run("mv", "@/inbox/app.jsonl", "@/inbox/app-1.jsonl")
+    put_file(mesh, "app.jsonl", lines(3, 4))
+    mesh.holds("@/t", range(5))
+    # All names move on, and the oldest file is compressed.
+    put_file(mesh, "_next.gz", gzip.compress(lines(0, 1, 2)))
+    mesh.run("rm", "@/inbox/app-1.jsonl")
+    mesh.run("mv", "@/inbox/_next.gz", "@/inbox/app-2.jsonl.gz")
+    mesh.run("mv", "@/inbox/app.jsonl", "@/inbox/app-1.jsonl")
+    put_file(mesh, "app.jsonl", lines(5))
+    mesh.holds("@/t", range(6))
+    # It leaves the folder.
+    put_file(mesh, "app.jsonl", lines(6, 7))
+    mesh.holds("@/t", range(8))
+    put_file(mesh, "copy.jsonl", lines(6, 7))
+    mesh.holds("@/t", [*range(8), 6, 7])
+    assert mesh.rows("FROM '@/t.errors'") == []
+
+
+def test_a_new_field_is_counted_and_a_misspelt_column_sets_its_records_aside(mesh: Streams) -> None:
+    put_file(mesh, "a.jsonl", b'{"n": 0, "coupon": "x"}\n{"n": 1, "cents": 5, "at": {"city": "Oslo", "zip": 1}}\n')
+    put_file(mesh, "b.csv", b"n,cents,at,shop\n2,5,,1\n3,5,,1\n")
+    mesh.create("SOURCE", "@/t", f"(n BIGINT, cents INT, at STRUCT(city VARCHAR)) {FILES}")
+    mesh.create("SOURCE", "@/misspelt", f"(n BIGINT, price INT) {FILES}")
+    mesh.create("SOURCE", "@/strict", f"(n BIGINT, cents INT) {FILES.replace(')', ', unknown_fields = refuse)')}")
+    mesh.holds("@/t", range(4))
+    assert mesh.state("@/t")["unknown_fields"] == {"coupon": 1, "at.zip": 1, "shop": 2}
+    assert '"shop" (2 values)' in mesh.run("stat", "@/t")
+    for name, reason in [("@/misspelt", "'price' has never had a value"), ("@/strict", "is none of")]:
+        mesh.shows(f"SELECT count(*) FROM '{name}.errors' WHERE contains(reason, $${reason}$$)", [(3,)])
+        assert mesh.rows(f"FROM '{name}'") == []
+
+    # A column that is added before its field does not make the known fields suspects.
+    mesh.run("sql", "ALTER SOURCE '@/t' ADD COLUMN note VARCHAR")
+    mesh.run("sql", "ALTER SOURCE '@/misspelt' SET (unknown_fields = 'ignore')")
+    put_file(mesh, "c.jsonl", b'{"n": 4, "coupon": "y"}\n')
+    mesh.holds("@/t", range(5))
+    mesh.holds("@/misspelt", [4])

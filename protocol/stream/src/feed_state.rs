@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_stored::{Kind, Stored};
-use shoal_types::{Live, LiveKind};
+use shoal_types::{FieldUsage, Live, LiveKind};
 
 /// A source counts as failing when so many records were set aside since its last row.
 const FAILING_IN_A_ROW: u64 = 10;
@@ -22,6 +22,9 @@ pub struct FeedState {
     set_aside_in_a_row: u64,
     /// Why the last one was.
     pub reason: Option<String>,
+    /// `None` until the connector has taken a record for which it counts unknown fields.
+    #[serde(default)]
+    fields: Option<FieldUsage>,
 }
 
 impl Stored for FeedState {
@@ -48,6 +51,22 @@ impl FeedState {
         self.set_aside += records as u64;
         self.set_aside_in_a_row += records as u64;
         self.reason = Some(last_reason.chars().take(REASON_CHARS_MAX).collect());
+    }
+
+    /// The fields that `source` has met. Rows from before the counting began stand for all columns.
+    pub fn fields(&self, source: &Live) -> FieldUsage {
+        self.fields.clone().unwrap_or_else(|| {
+            let columns = source.definition.columns.iter().filter(|_| source.log.end.rows > 0);
+            FieldUsage { filled_columns: columns.map(|(name, _)| name.clone()).collect(), ..FieldUsage::default() }
+        })
+    }
+
+    pub fn note_fields(&mut self, source: &Live, added: &FieldUsage) {
+        if *added != FieldUsage::default() {
+            let mut fields = self.fields(source);
+            fields.add(added);
+            self.fields = Some(fields);
+        }
     }
 
     pub fn note_rows(&mut self) {

@@ -5,15 +5,8 @@ use std::time::Duration;
 
 use shoal_types::{Live, LiveDefinition, Mark};
 
-const IDLE: Duration = Duration::from_millis(LiveDefinition::IDLE_MS);
-
-/// A source without the option `idle` is waited for twice as long as it has paused between its last segments.
-const PAUSES_SEEN: usize = 3;
-const LEARNED_WAIT_MAX: Duration = Duration::from_secs(2 * 86_400);
-
-/// A shorter time without rows lies within a batch. Rows that have come without a pause for long are no batch.
-const PAUSE_MIN: Duration = Duration::from_secs(30);
-const BATCH_TIME_MAX: Duration = Duration::from_secs(5 * 60);
+/// A source without the option `idle` gets an append without rows after this time, which moves only `_at`.
+const HEARTBEAT: Duration = Duration::from_mins(1);
 
 /// The samples of a view's greatest watermark that span one wait.
 const SAMPLES: u32 = 64;
@@ -25,11 +18,11 @@ const FLOORS_MAX: usize = 64;
 const TICKS_PER_AGE: i64 = 8;
 const TICKS_APART_US: (i64, i64) = (500_000, 59_000_000);
 
-/// After so long without rows a source is idle; `None` is never.
+/// After so long without rows a source gets an append without any; `None` is never.
 pub fn idle_after(source: &LiveDefinition) -> Option<Duration> {
     match source.idle_ms {
         0 => None,
-        LiveDefinition::IDLE_UNSET => Some(IDLE),
+        LiveDefinition::IDLE_UNSET => Some(HEARTBEAT),
         ms => Some(Duration::from_millis(ms)),
     }
 }
@@ -43,12 +36,7 @@ pub fn is_quiet_since(source: &Live, mark: Mark) -> bool {
 
 /// How long a view waits for a source without new rows while its other inputs go on; `None` is for ever.
 pub fn wait_for(source: &Live) -> Option<Duration> {
-    if source.definition.idle_ms != LiveDefinition::IDLE_UNSET {
-        return idle_after(&source.definition);
-    }
-    let pauses = source.log.segments.array_windows().rev().take(PAUSES_SEEN);
-    let longest_us = pauses.map(|[one, next]| next.end.at_us.abs_diff(one.end.at_us)).max().unwrap_or(0);
-    Some((Duration::from_micros(longest_us) * 2).clamp(IDLE, LEARNED_WAIT_MAX))
+    idle_after(&source.definition).filter(|_| source.definition.idle_ms != LiveDefinition::IDLE_UNSET)
 }
 
 /// When a source whose last append was at `at_us` needs the next one, for windows over `_at` to close.
@@ -58,32 +46,6 @@ pub fn next_tick_us(window_ends: &[(i64, i64)], at_us: i64, last_rows_us: i64) -
     };
     let apart_us = (at_us.saturating_sub(last_rows_us) / TICKS_PER_AGE).clamp(TICKS_APART_US.0, TICKS_APART_US.1);
     Some(window_ends.iter().filter_map(next_end).min()?.max(at_us.saturating_add(apart_us)))
-}
-
-/// The last pauses of a source, as a keeper has seen them. Its log hides them behind a batch of many appends.
-#[derive(Debug, Default)]
-pub struct Pauses {
-    rows: u64,
-    rows_at: Duration,
-    batch_began: Duration,
-    last: [Duration; PAUSES_SEEN],
-}
-
-impl Pauses {
-    /// Notes the rows that the source has now, and returns [`wait_for`] with the pauses that were seen.
-    pub fn observe(&mut self, source: &Live, now: Duration) -> Option<Duration> {
-        let before = std::mem::replace(&mut self.rows, source.log.end.rows);
-        if before != self.rows && source.definition.idle_ms == LiveDefinition::IDLE_UNSET {
-            let pause = now.saturating_sub(std::mem::replace(&mut self.rows_at, now));
-            if before > 0 && pause >= PAUSE_MIN {
-                self.last.rotate_right(1);
-                (self.last[0], self.batch_began) = (pause, now);
-            } else if now >= self.batch_began + BATCH_TIME_MAX {
-                self.last.fill(Duration::ZERO);
-            }
-        }
-        Some(self.last.iter().map(|pause| (*pause * 2).min(LEARNED_WAIT_MAX)).fold(wait_for(source)?, Duration::max))
-    }
 }
 
 /// What the keeper of a view has seen since one input last got rows.
@@ -122,17 +84,7 @@ pub(crate) fn note_floor(view: &mut Live, input: usize, to: Mark, last_rows_appe
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_pause_is_remembered_behind_a_batch_and_forgotten_behind_a_steady_flow() {
-        let plain = LiveDefinition::new(shoal_types::LiveKind::Source, "");
-        let mut source = Live::new(1, LiveDefinition { idle_ms: LiveDefinition::IDLE_UNSET, ..plain });
-        let mut pauses = Pauses::default();
-        for second in (100..=120).chain(720..1_100) {
-            source.log.end.rows += 1;
-            let wait = Duration::from_secs(if (720..1_020).contains(&second) { 1_200 } else { 60 });
-            assert_eq!(pauses.observe(&source, Duration::from_secs(second)), Some(wait), "at {second}");
-        }
-    }
+    const IDLE: Duration = Duration::from_mins(1);
 
     #[test]
     fn a_quiet_input_follows_the_others_one_wait_behind_and_batches_keep_their_time() {

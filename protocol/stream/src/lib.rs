@@ -40,7 +40,7 @@ pub use cleaning::{commit_cleaning, expired_deletes, next_cleaning};
 pub use compaction::{commit_join, commit_merge, is_crowded, next_join, next_merge};
 pub use failover::{KeeperFailover, PATIENCE};
 pub use feed_state::FeedState;
-pub use idleness::{Pauses, QuietInput, idle_after, is_quiet_since, next_tick_us, wait_for};
+pub use idleness::{QuietInput, idle_after, is_quiet_since, next_tick_us, wait_for};
 pub use partitions::Partitions;
 pub use requests::{
     Archiving, MadeRequest, REMEMBERED_MS, REMEMBERED_REQUESTS, RequestDigest, has_many_requests, has_requests_since,

@@ -46,6 +46,7 @@ fn join_all(source: &mut Live) -> u64 {
 #[test]
 fn a_watermark_follows_the_latest_event_and_idle_time_and_never_goes_back() {
     let mut source = source();
+    source.definition.idle_ms = 10;
     let mut after = |latest_us: Option<i64>, watermark_max_us, idle_us, now_us| {
         let append = Append { block: latest_us.map(|_| block(1, 1)), latest_us, watermark_max_us, idle_us };
         commit_append("a/in", &mut source, &append, now_us).unwrap();
@@ -64,13 +65,12 @@ fn a_watermark_follows_the_latest_event_and_idle_time_and_never_goes_back() {
 #[test]
 fn without_the_option_idle_only_rows_move_the_watermark() {
     let mut source = source();
-    source.definition.idle_ms = LiveDefinition::IDLE_UNSET;
     let rows = Append { block: Some(block(1, 1)), latest_us: Some(100), ..Append::default() };
     commit_append("a/in", &mut source, &rows, 0).unwrap();
     commit_append("a/in", &mut source, &Append { idle_us: 60 * SECOND, ..Append::default() }, 60 * SECOND).unwrap();
-    assert_eq!((source.log.end.watermark_us, wait_for(&source)), (Some(96), Some(Duration::from_secs(60))));
-    push(&mut source, 1, 3_600 * SECOND);
-    assert_eq!(wait_for(&source), Some(Duration::from_secs(7_200)));
+    assert_eq!((source.log.end.watermark_us, wait_for(&source)), (Some(96), None), "and views wait for it");
+    source.definition.idle_ms = 10_000;
+    assert_eq!(wait_for(&source), Some(Duration::from_secs(10)));
 }
 
 #[test]

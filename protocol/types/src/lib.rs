@@ -82,8 +82,8 @@ pub use secret::{SecretText, Secrets};
 pub use settings::MeshSettings;
 pub use slice::SliceProof;
 pub use streams::{
-    AppendReceipt, Block, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark, PlannerVersion,
-    Position, Run, Segment, StopCause, ViewMode, WatermarkRule,
+    AppendReceipt, Block, FieldUsage, InputStatus, Live, LiveDefinition, LiveKind, LiveRef, LiveStatus, Log, Mark,
+    PlannerVersion, Position, Run, Segment, StopCause, ViewMode, WatermarkRule,
 };
 pub use transfer::{Location, Transfer, TransferOutcome, TransferUpdate};
 pub use usage::{LinkRoute, PeerLink, PeerUsage, ProcessUsage};

@@ -1,6 +1,7 @@
 //! Live names: sources, materialized views and sinks. See docs/design/streams.md.
 
 mod definition;
+mod fields;
 mod log;
 mod status;
 
@@ -10,6 +11,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub use self::definition::{LiveDefinition, LiveKind, LiveRef, PlannerVersion, ViewMode, WatermarkRule};
+pub use self::fields::FieldUsage;
 pub use self::log::{Block, Log, Mark, Segment};
 pub use self::status::{AppendReceipt, InputStatus, LiveStatus};
 use crate::{Caller, ChunkRef, Error, Etag, Format, Manifest, ObjectName, RequestId};

@@ -108,7 +108,7 @@ fn intake(records: Records) -> Result<Intake> {
     }
     let rows: Vec<LiveRow> = facts.into_iter().map(LiveRow::from).collect();
     let latest_us = rows.iter().filter_map(LiveRow::event).map(|event| event.time_us).max();
-    Ok(Intake { rows: LiveRow::encode(rows)?, latest_us, rejected })
+    Ok(Intake { rows: LiveRow::encode(rows)?, latest_us, rejected, ..Intake::default() })
 }
 
 async fn keep_totals(inputs: &[StepInput], io: &dyn StepIo) -> Result<StepOutput> {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream};
 use shoal_types::{
-    Block, Error, Format, JobPlan, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, Run, Segment,
+    Block, Error, FieldUsage, Format, JobPlan, Live, LiveDefinition, LiveKind, Mark, ObjectName, Result, Run, Segment,
 };
 
 use crate::{Envelope, FrameStream, Planning, Record};
@@ -31,11 +31,16 @@ pub trait LiveCompute: Send + Sync {
     fn intake_file(
         &self,
         name: &ObjectName,
-        definition: &LiveDefinition,
+        source: Arc<Live>,
         _path: &str,
         records: Records,
     ) -> BoxFuture<'static, Result<Intake>> {
-        self.intake(name, definition, records)
+        self.intake(name, &source.definition, records)
+    }
+
+    /// Decompresses a file for a source. Any other bytes are returned as they are.
+    fn decompress(&self, _: &ObjectName, _: &LiveDefinition, bytes: Bytes) -> BoxFuture<'static, Result<Bytes>> {
+        Box::pin(async { Ok(bytes) })
     }
 
     /// The times that a view goes by. Without any, its keeper waits for rows alone.
@@ -47,12 +52,12 @@ pub trait LiveCompute: Send + Sync {
     fn intake_whole(
         &self,
         name: &ObjectName,
-        definition: &LiveDefinition,
+        source: Arc<Live>,
         format: Format,
         records: Vec<(Record, Envelope)>,
     ) -> BoxFuture<'static, Result<Intake>> {
         let messages = records.into_iter().map(|(record, _)| record.payload).collect();
-        self.intake(name, definition, Records::Messages { format, messages })
+        self.intake(name, &source.definition, Records::Messages { format, messages })
     }
 
     /// Like [`LiveCompute::intake_whole`] for a source with a primary key. An update that leaves a value out gets it
@@ -65,7 +70,7 @@ pub trait LiveCompute: Send + Sync {
         records: Vec<(Record, Envelope)>,
         _io: Arc<dyn StepIo>,
     ) -> BoxFuture<'static, Result<Intake>> {
-        self.intake_whole(name, &source.definition, format, records)
+        self.intake_whole(name, source, format, records)
     }
 
     /// Gives stamped rows the columns of a definition. A source may have been altered, before or since.
@@ -88,6 +93,11 @@ pub trait LiveCompute: Send + Sync {
 
     /// Keeps the last change of each key: an append has one at most. `key` is a [`LiveDefinition::primary_key`].
     fn last_changes(&self, _key: Vec<usize>, _changes: Rows) -> BoxFuture<'static, Result<Rows>> {
+        Box::pin(async { Err(no_primary_keys()) })
+    }
+
+    /// Whether two streams of changes have a key in common.
+    fn share_a_key(&self, _key: Vec<usize>, _changes: [Rows; 2]) -> BoxFuture<'static, Result<bool>> {
         Box::pin(async { Err(no_primary_keys()) })
     }
 
@@ -202,6 +212,8 @@ pub struct Intake {
     /// The greatest value of the watermark's column, in µs since the epoch.
     pub latest_us: Option<i64>,
     pub rejected: Vec<RejectedRecord>,
+    /// Empty unless a connector counts unknown fields.
+    pub fields: FieldUsage,
 }
 
 /// A record that was set aside.
@@ -291,15 +303,18 @@ pub trait LiveStore: Send + Sync {
     /// [`Error::Invalid`](shoal_types::Error::Invalid) if anything else has the name.
     fn create(&self, name: &str, definition: LiveDefinition) -> BoxFuture<'static, Result<bool>>;
 
-    /// Gives a source the columns and the engine's facts of `wider`, and adds its statement to the source's.
-    /// Returns `false` if the source no longer has the columns of `seen`.
-    fn add_columns(&self, name: &str, _seen: Arc<Live>, _wider: LiveDefinition) -> BoxFuture<'static, Result<bool>> {
-        let refusal = Error::invalid(format!("this peer cannot add columns to '{name}'"), "");
+    /// Gives a source the columns, options and engine's facts of `altered`, and adds its statement to the source's.
+    /// Returns `false` if the source was altered since it was `seen`.
+    fn alter_source(&self, name: &str, _seen: Arc<Live>, _altered: LiveDefinition) -> BoxFuture<'static, Result<bool>> {
+        let refusal = Error::invalid(format!("this peer cannot alter '{name}'"), "");
         Box::pin(async { Err(refusal) })
     }
 
     /// Appends rows to a source, once however often the statement is planned. Returns the append's number.
-    fn append(&self, name: &str, rows: Intake) -> BoxFuture<'static, Result<u64>>;
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the rows were computed from the value `based_on`, and one of their keys has changed since.
+    fn append(&self, name: &str, rows: Intake, based_on: Option<Arc<Live>>) -> BoxFuture<'static, Result<u64>>;
 
     /// Drops a live name, with `cascades` also all that read it. Returns whether it existed.
     ///

@@ -14,5 +14,5 @@ mod partners;
 mod step;
 
 pub(crate) use self::changes::{KnownRows, clean, intake_changes, send_deletions};
-pub(crate) use self::key_index::last_changes;
+pub(crate) use self::key_index::{last_changes, share_a_key};
 pub(crate) use self::step::{merge, step};

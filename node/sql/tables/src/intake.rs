@@ -30,6 +30,7 @@ mod rules;
 mod spellings;
 #[cfg(test)]
 mod tests;
+mod unknown_fields;
 mod untyped;
 mod values;
 
@@ -58,6 +59,7 @@ pub use self::changes::PartialRow;
 pub use self::horizon::Horizon;
 pub use self::nested::parse_json_texts;
 pub use self::rules::{ByteSpelling, KeyFormat, MessageContent, MetadataItem, RecordRules};
+pub use self::unknown_fields::{FieldCounter, UnknownFields};
 pub use self::values::can_take;
 
 /// The rows of one call take at most this many bytes, and so do its records when they are unpacked.
@@ -74,15 +76,14 @@ const RECORD_BYTES_KEPT: usize = 16 << 10;
 
 /// The source that takes the records.
 #[derive(Debug, Clone)]
-pub struct IntakeTarget {
+pub struct IntakeTarget<'a> {
     pub name: String,
     /// The path of the file that has the records; empty if there is none.
     pub path: String,
     pub schema: SchemaRef,
     /// The places of its primary key in `schema`, which then begins with `_deleted`.
     pub key: Vec<usize>,
-    /// Whether a field that no column has is left out. Otherwise its record is bad.
-    pub ignores_unknown: bool,
+    pub unknown_fields: UnknownFields<'a>,
     pub horizon: Option<Horizon>,
     pub rules: RecordRules,
 }
@@ -94,7 +95,7 @@ pub struct IntakeRows {
     pub rejected: Vec<RejectedRecord>,
 }
 
-impl IntakeTarget {
+impl IntakeTarget<'_> {
     /// # Errors
     /// [`Error::BadData`] if the bytes are not of their format, or for the first bad record of [`Records::Pushed`].
     pub fn take_in(&self, records: &Records) -> Result<IntakeRows> {
@@ -145,10 +146,20 @@ impl IntakeTarget {
             Format::Parquet => columnar::read_parquet(&mut rows, &bytes)?,
             other => return Err(self.wrong_format(other.as_str())),
         }
-        Ok((rows.finish()?, if matches!(format, Format::Json | Format::Csv) { "line" } else { "row" }))
+        let rows = rows.finish()?;
+        if let UnknownFields::Count(counter) = self.unknown_fields
+            && format != Format::Json
+        {
+            counter.count_for_rows(rows.batches.iter().map(|batch| batch.num_rows() as u64).sum());
+        }
+        Ok((rows, if matches!(format, Format::Json | Format::Csv) { "line" } else { "row" }))
     }
 
-    fn unpacked(&self, bytes: &Bytes) -> Result<Bytes> {
+    /// Decompresses a file. Any other bytes are returned as they are.
+    ///
+    /// # Errors
+    /// [`Error::BadData`] if the file is damaged or too large.
+    pub fn unpacked(&self, bytes: &Bytes) -> Result<Bytes> {
         let Some(compression) = Compression::of_magic(bytes) else { return Ok(bytes.clone()) };
         let mut plain = Vec::new();
         // Bytes in memory are never waited for.
@@ -162,8 +173,8 @@ impl IntakeTarget {
         Ok(plain.into())
     }
 
-    fn value_rules(&self) -> ValueRules {
-        ValueRules { ignores_unknown: self.ignores_unknown, binary: self.rules.binary }
+    fn value_rules(&self) -> ValueRules<'_> {
+        ValueRules { unknown_fields: self.unknown_fields, binary: self.rules.binary }
     }
 
     fn wrong_format(&self, format: &str) -> Error {
@@ -192,7 +203,7 @@ const RESEND: &str = "nothing of it was appended; correct it, and send it again"
 
 /// Collects records, and converts them a batch at a time.
 struct RecordCollector<'a> {
-    target: &'a IntakeTarget,
+    target: &'a IntakeTarget<'a>,
     /// For each column, the texts of the records that wait.
     texts: Vec<Vec<ValueText<'a>>>,
     /// The place and the bytes of each record that waits.
@@ -213,7 +224,7 @@ struct RecordCollector<'a> {
 }
 
 impl<'a> RecordCollector<'a> {
-    fn new(target: &'a IntakeTarget, rejected_max: usize) -> Self {
+    fn new(target: &'a IntakeTarget<'a>, rejected_max: usize) -> Self {
         let texts = vec![Vec::new(); target.schema.fields().len()];
         Self {
             target,

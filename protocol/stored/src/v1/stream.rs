@@ -15,6 +15,9 @@ const ENGINE_PREFIXES: [&[u8]; 2] = [
     br#""this source needs Shoal 0.5.0: update all peers""#,
 ];
 
+/// Release 0.3.0 gave this to a source without the option `idle`.
+const DEFAULT_IDLE_MS: u64 = 60_000;
+
 #[derive(Serialize, Deserialize)]
 pub(super) struct Live {
     id: u64,
@@ -181,6 +184,25 @@ impl Live {
             PlannerFlags { .. } => "0.3.0",
         }
         .into();
+        if matches!(self.definition.kind, LiveKind::Source) {
+            self.definition.mark_chosen_options();
+        }
+    }
+}
+
+impl LiveDefinition {
+    /// Version 1 stores an option that the user has chosen as it stores the default, so only the statement tells.
+    fn mark_chosen_options(&mut self) {
+        let statement = self.statement.to_lowercase().replace(|it: char| it.is_whitespace() || it == '"', "");
+        if self.watermark.is_some() && self.idle_ms == DEFAULT_IDLE_MS && !statement.contains("idle=") {
+            self.idle_ms = u64::MAX;
+        }
+        if statement.contains("unknown_fields=")
+            && let Ok(serde_json::Value::Object(mut facts)) = serde_json::from_slice(&self.engine)
+        {
+            facts.insert("has_chosen_unknown".into(), true.into());
+            self.engine = serde_json::Value::Object(facts).to_string().into();
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Error, ObjectName};
 
-/// What a live name is. Only renames and added columns change it.
+/// What a live name is. Only renames and `ALTER SOURCE` change it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiveDefinition {
     pub kind: LiveKind,
@@ -105,11 +105,8 @@ pub struct LiveRef {
 }
 
 impl LiveDefinition {
-    /// The default of [`LiveDefinition::idle_ms`]: a minute.
-    pub const IDLE_MS: u64 = 60_000;
-
-    /// The [`idle_ms`](Self::idle_ms) of a source without the option `idle`. It counts as idle after
-    /// [`Self::IDLE_MS`], and only rows move its watermark.
+    /// The [`idle_ms`](Self::idle_ms) of a source without the option `idle`. Only rows move its watermark, and views
+    /// wait for it.
     pub const IDLE_UNSET: u64 = u64::MAX;
 
     /// The option that has the places of the primary key's columns, such as `0,2`.
@@ -127,7 +124,7 @@ impl LiveDefinition {
             columns: Vec::new(),
             options: BTreeMap::new(),
             retention_ms: None,
-            idle_ms: Self::IDLE_MS,
+            idle_ms: Self::IDLE_UNSET,
             watermark: None,
             mode: None,
             why_recomputed: None,
@@ -137,6 +134,11 @@ impl LiveDefinition {
             engine: Bytes::new(),
             planner_version: PlannerVersion::CURRENT,
         }
+    }
+
+    /// Whether the two agree in all that `ALTER SOURCE` changes, apart from the statement.
+    pub fn has_same_rules(&self, other: &Self) -> bool {
+        self.schema == other.schema && self.idle_ms == other.idle_ms && self.engine == other.engine
     }
 
     /// Whether its rows are a log, which views, sinks and `tail` can read.

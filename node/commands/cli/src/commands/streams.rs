@@ -68,10 +68,15 @@ pub(super) async fn is_stream(client: &Client, name: &ObjectName) -> Result<bool
 pub(super) async fn describe(client: &Client, owned: OwnedStreamView) -> Result<Vec<(&'static str, String)>, Failure> {
     let is_fed = owned.stream.kind == LiveKind::Source && owned.stream.connector.is_some();
     let behind = if is_fed { units::count(owned.stream.behind_rows) } else { String::new() };
-    let OwnedStreamView { stream, owner, set_aside, set_aside_reason, waits_for, retained_bytes, .. } = owned;
+    let OwnedStreamView {
+        stream, owner, set_aside, set_aside_reason, unknown_fields, waits_for, retained_bytes, ..
+    } = owned;
     let aside = set_aside_reason.map(|reason| {
         format!("{} in '{}.errors'; the last: {reason}", units::counted(set_aside, "record", "records"), stream.name)
     });
+    let counted =
+        |(field, values): (&String, &u64)| format!("{field:?} ({})", units::counted(*values, "value", "values"));
+    let left_out: Vec<_> = unknown_fields.iter().map(counted).collect();
     let members = client.status().await?.members;
     let keeper = members.into_iter().find(|member| Some(&member.id) == stream.keeper.as_ref());
     let columns: Vec<_> = stream.columns.iter().map(|(name, kind)| format!("{name} {kind}")).collect();
@@ -103,6 +108,7 @@ pub(super) async fn describe(client: &Client, owned: OwnedStreamView) -> Result<
         ("watermark", watermark.map(|time| time.to_string()).unwrap_or_default()),
         ("waits for", waits_for.unwrap_or_default()),
         ("set aside", aside.unwrap_or_default()),
+        ("left out", left_out.join(", ")),
         ("slot keeps", retained_bytes.map(units::bytes).unwrap_or_default()),
         ("position", position.join(" ")),
         ("readers", stream.readers.join(", ")),

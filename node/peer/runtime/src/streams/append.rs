@@ -68,7 +68,7 @@ impl Streams {
             let intake = self.engine()?.intake(name, &source.definition, records).await?;
             let digest = body_hash.map(|hash| RequestDigest::new(hash, short_hash(&intake.rows.bytes)));
             let request = id.zip(digest).map(|(id, digest)| AppendRequest { id, digest });
-            self.append_once(name, source, request, intake, permits).await
+            self.append_once(name, source, request, intake, None, permits).await
         })
     }
 
@@ -77,12 +77,12 @@ impl Streams {
         self: &Arc<Self>,
         name: &ObjectName,
         source: &Arc<Live>,
-        id: Option<RequestId>,
+        id: RequestId,
         intake: Intake,
-        permits: Vec<OwnedSemaphorePermit>,
+        based_on: Option<Arc<Live>>,
     ) -> Result<AppendReceipt> {
-        let request = id.map(|id| AppendRequest { id, digest: RequestDigest::default() });
-        self.append_once(name, source, request, intake, permits).await
+        let request = AppendRequest { id, digest: RequestDigest::default() };
+        self.append_once(name, source, Some(request), intake, based_on, Vec::new()).await
     }
 
     /// Appends rows that the engine has made. The `permits` last until they are committed, even if
@@ -93,6 +93,7 @@ impl Streams {
         source: &Arc<Live>,
         request: Option<AppendRequest>,
         intake: Intake,
+        based_on: Option<Arc<Live>>,
         permits: Vec<OwnedSemaphorePermit>,
     ) -> Result<AppendReceipt> {
         require_source(name, source)?;
@@ -106,7 +107,7 @@ impl Streams {
             return Ok(AppendReceipt { append: end.append, rows, watermark_us: end.watermark_us, is_repeated: false });
         }
         let _charge = self.objects.charge(name, false, intake.rows.bytes.len() as u64).await?;
-        self.gather(name, source, request, intake, permits).await
+        self.gather(name, source, request, intake, based_on, permits).await
     }
 
     async fn admit(&self, places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit> {

@@ -1,6 +1,6 @@
 //! Creates and drops live names.
 
-mod add_columns;
+mod alter_source;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -28,6 +28,8 @@ struct QueuedAppend {
     intake: Intake,
     /// The source when it was last seen not to have this request.
     seen: Arc<Live>,
+    /// The value that the rows were computed from. None of their keys may have changed since.
+    based_on: Option<Arc<Live>>,
     answer: oneshot::Sender<Result<AppendReceipt>>,
     _permits: Vec<OwnedSemaphorePermit>,
 }
@@ -40,6 +42,7 @@ impl Streams {
         source: &Arc<Live>,
         request: Option<AppendRequest>,
         intake: Intake,
+        based_on: Option<Arc<Live>>,
         permits: Vec<OwnedSemaphorePermit>,
     ) -> Result<AppendReceipt> {
         let (key, (answer, answered)) = ((name.clone(), source.id), oneshot::channel());
@@ -50,6 +53,7 @@ impl Streams {
                 request,
                 intake,
                 seen: source.clone(),
+                based_on,
                 answer,
                 _permits: permits,
             });
@@ -107,12 +111,17 @@ impl Streams {
     async fn try_group(&self, name: &ObjectName, source_id: u64, group: &[QueuedAppend]) -> Result<(Arc<Live>, bool)> {
         let key = group.first().and_then(|it| it.seen.definition.primary_key());
         let rows = self.as_one_append(key, group.iter().map(|it| it.intake.rows.clone()).collect()).await?;
-        let (block, unlisted) = self.store_rows(name, rows).await?;
+        let (block, unlisted) = self.store_rows(name, rows.clone()).await?;
+        let checked_rows = match group.first().and_then(|it| it.based_on.as_deref()) {
+            Some(based_on) => Some(self.check_keys_unchanged(name, based_on, &rows).await?),
+            None => None,
+        };
         let latest_us = group.iter().filter_map(|it| it.intake.latest_us).max();
         let append = Append { block: Some(block), latest_us, ..Append::default() };
         let mut add = |found: &mut Occupant| match found {
             Occupant::Live(source) if source.id == source_id && source.moving_to.is_none() => {
-                if !group.iter().all(|it| it.is_new_to(source)) {
+                let is_checked = checked_rows.is_none_or(|rows| rows == source.log.end.rows);
+                if !is_checked || !group.iter().all(|it| it.is_new_to(source)) {
                     return Ok(false);
                 }
                 self.add_append(name, source, &append)?;
@@ -126,6 +135,24 @@ impl Streams {
         let LiveChangeOutcome { is_written, value } =
             self.objects.change_live(name, &[unlisted], None, &mut add).await?;
         Ok((Arc::new(value.into_live().ok_or_else(|| gone(name))?), is_written))
+    }
+
+    /// Refuses changes if the source has changed one of their keys since `based_on`. Returns the rows that it has had.
+    async fn check_keys_unchanged(&self, name: &ObjectName, based_on: &Live, changes: &Rows) -> Result<u64> {
+        let conflict = || Error::conflict(name.to_string(), "another writer has changed the same rows meanwhile");
+        let (source, mut after) = (self.require(name).await?, based_on.log.end.append);
+        let is_comparable = source.id == based_on.id
+            && source.definition.schema == based_on.definition.schema
+            && source.log.require_deletes_after(name.as_str(), after).is_ok();
+        let key = source.definition.primary_key().filter(|_| is_comparable).ok_or_else(conflict)?;
+        let _hold = self.gc.holds.hold(source.chunks().map(|chunk| chunk.id).collect());
+        while let Some(later) = self.rows_after(&source, after).await? {
+            if later.rows.count > 0 && self.engine()?.share_a_key(key.clone(), [changes.clone(), later.rows]).await? {
+                return Err(conflict());
+            }
+            after = later.end.append;
+        }
+        Ok(source.log.end.rows)
     }
 
     /// Adds an append to a value that is about to be written.
@@ -171,7 +198,8 @@ fn ids_of(group: &[QueuedAppend]) -> Vec<RequestId> {
 }
 
 impl AppendQueues {
-    /// The next requests for a source, no two with the same id, all with the same columns. If there are none, its entry goes.
+    /// The next requests for a source, no two with the same id, all with the same columns. One that depends
+    /// on the source's rows goes alone. If there are none, its entry goes.
     fn next_group(&self, key: &(ObjectName, u64)) -> Option<Vec<QueuedAppend>> {
         let mut queues = self.0.lock();
         let Some(queue) = queues.get_mut(key).filter(|queue| !queue.is_empty()) else {
@@ -182,6 +210,7 @@ impl AppendQueues {
         let fitting = queue.iter().take_while(|waiting| {
             bytes += waiting.intake.rows.bytes.len();
             bytes <= GATHERED_BYTES_MAX
+                && waiting.based_on.is_none()
                 && waiting.seen.definition.schema == queue[0].seen.definition.schema
                 && waiting.request.is_none_or(|it| ids.insert(it.id))
         });

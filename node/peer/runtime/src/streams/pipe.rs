@@ -28,6 +28,7 @@ mod folder;
 mod lifecycle;
 mod messages;
 mod owner;
+mod renamed_files;
 mod replica;
 mod shared_slot;
 mod slot_members;
@@ -42,7 +43,7 @@ use futures::future::{BoxFuture, Either, select};
 use shoal_objects::objects::streams::UnlistedBlock;
 use shoal_ports::{Connector, Intake};
 use shoal_stream::{Append, FeedState};
-use shoal_types::{Error, Live, ObjectName, Position, Result};
+use shoal_types::{Error, FieldUsage, Live, ObjectName, Position, Result};
 
 use self::owner::ConnectorOwner;
 use self::spec::PipeSpec;
@@ -106,7 +107,7 @@ struct Pipe {
 
 /// Why an attempt has ended.
 enum PipeStop {
-    /// Another peer has moved the position, the source has other columns, or the name is gone.
+    /// Another peer has moved the position, the source was altered, or the name is gone.
     Overtaken,
     Failed(Error),
 }
@@ -223,6 +224,9 @@ impl Pipe {
         let (streams, name) = (self.streams.clone(), self.name.clone());
         streams.check_owner(&self.live).await?;
         append.latest_us = intakes.iter().filter_map(|intake| intake.latest_us).max();
+        let mut fields = FieldUsage::default();
+        intakes.iter().for_each(|intake| fields.add(&intake.fields));
+        self.state.note_fields(&self.live, &fields);
         let rows: Vec<_> = intakes.into_iter().map(|intake| intake.rows).filter(|rows| rows.count > 0).collect();
         let bytes = rows.iter().map(|rows| rows.bytes.len() as u64).sum();
         let _charge = streams.objects.charge(&name, false, bytes).await?;
@@ -283,7 +287,7 @@ impl Pipe {
 }
 
 fn is_in_place(found: &Live, seen: &Live) -> bool {
-    found.position == seen.position && found.read == seen.read && found.definition.schema == seen.definition.schema
+    found.position == seen.position && found.read == seen.read && found.definition.has_same_rules(&seen.definition)
 }
 
 impl Streams {

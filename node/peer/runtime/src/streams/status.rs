@@ -34,6 +34,8 @@ pub struct LiveReport {
     /// The records that a connector has set aside since the source was created, and why the last one was.
     pub set_aside: u64,
     pub set_aside_reason: Option<String>,
+    /// The values that a connector has left out because no column has their field, by the field's name.
+    pub unknown_fields: BTreeMap<String, u64>,
     /// The input that holds it up, and how, in words.
     pub waits_for: Option<String>,
     /// The newest hundred rows of its log came after this append.
@@ -85,10 +87,13 @@ impl Streams {
         status.readers.retain(|reader| caller.may_read(reader.as_str()));
         // The sign alone is MQTT's filter for all topics.
         status.position.retain(|key, _| key.strip_prefix(Fetch::NOTE).is_none_or(str::is_empty));
-        let FeedState { set_aside, reason: mut set_aside_reason, .. } = FeedState::of(live);
+        let feed = FeedState::of(live);
+        let mut unknown_fields = feed.fields(live).unknown;
+        let FeedState { set_aside, reason: mut set_aside_reason, .. } = feed;
         let mut waits_for = self.waits_for(live, &inputs);
         if !sees_definition(caller, live) {
             (set_aside_reason, waits_for) = (None, None);
+            unknown_fields.clear();
             status.inputs.retain(|input| caller.may_read(input.name.as_str()));
             (status.statement, status.why_recomputed) = (HIDDEN_STATEMENT.into(), None);
             // An input that was not read counts as dropped, so only the recorded error tells anything.
@@ -102,7 +107,16 @@ impl Streams {
         let owner = owner_of(live).map(|key| key.name.clone());
         let (newest_after, retained_bytes) =
             (newest_after(live), live.position.offsets.get(Fetch::RETAINED_BYTES).copied());
-        LiveReport { status, owner, set_aside, set_aside_reason, waits_for, newest_after, retained_bytes }
+        LiveReport {
+            status,
+            owner,
+            set_aside,
+            set_aside_reason,
+            unknown_fields,
+            waits_for,
+            newest_after,
+            retained_bytes,
+        }
     }
 
     /// Names a folder that has had no file, an input that fails, or one whose watermark keeps windows open.

@@ -72,19 +72,22 @@ impl LiveStore for StatementStore {
         async move { this.streams.create(&this.job.caller, &name?, id, definition).await }.boxed()
     }
 
-    fn add_columns(&self, name: &str, seen: Arc<Live>, wider: LiveDefinition) -> BoxFuture<'static, Result<bool>> {
+    fn alter_source(&self, name: &str, seen: Arc<Live>, altered: LiveDefinition) -> BoxFuture<'static, Result<bool>> {
         let (this, name) = (self.clone(), ObjectName::new(name));
-        async move { this.streams.add_columns(&this.job.caller, &name?, &seen, &wider).await }.boxed()
+        async move { this.streams.alter_source(&this.job.caller, &name?, &seen, &altered).await }.boxed()
     }
 
-    fn append(&self, name: &str, rows: Intake) -> BoxFuture<'static, Result<u64>> {
-        let id = RequestId::from_bytes(self.derive(name, self.appends.fetch_add(1, Relaxed)));
+    fn append(&self, name: &str, rows: Intake, based_on: Option<Arc<Live>>) -> BoxFuture<'static, Result<u64>> {
+        let id = RequestId::from_bytes(self.derive(name, self.appends.load(Relaxed)));
         let (this, name) = (self.clone(), ObjectName::new(name));
         async move {
             let name = name?;
             audit::check_write(&this.job.caller, "append", name.as_str())?;
             let source = this.streams.require(&name).await?;
-            Ok(this.streams.append(&name, &source, Some(id), rows, Vec::new()).await?.append)
+            let receipt = this.streams.append(&name, &source, id, rows, based_on).await?;
+            // An attempt after a conflict keeps the id, so that the next coordinator finds it.
+            this.appends.fetch_add(1, Relaxed);
+            Ok(receipt.append)
         }
         .boxed()
     }

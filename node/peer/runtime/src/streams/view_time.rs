@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_stream::{FeedState, Pauses, QuietInput};
+use shoal_stream::{FeedState, QuietInput};
 use shoal_types::{Live, LiveKind, ObjectName, Result};
 
 use crate::streams::Streams;
@@ -18,8 +18,6 @@ pub(super) type WatermarkFloors = BTreeMap<usize, i64>;
 pub(super) struct ViewTime {
     looked_at: Option<Duration>,
     quiet: BTreeMap<usize, QuietInput>,
-    /// By the id of each source.
-    pauses: BTreeMap<u64, Pauses>,
 }
 
 /// The sources that the time of one input comes from, through any views.
@@ -58,7 +56,7 @@ impl ViewTime {
         for &at in &clocks.by_watermark {
             let sources = streams.time_sources(named(at)).await?;
             let rows = sources.by_watermark.iter().map(|source| source.log.end.rows).sum();
-            let wait = sources.wait(&mut self.pauses, now);
+            let wait = sources.wait();
             let floor = greatest_us.and_then(|us| self.quiet.entry(at).or_default().observe(rows, wait, us, now));
             floors.extend(floor.map(|us| (at, us)));
             limit_us = limit_us.min(floor.max(watermark(at)).unwrap_or(i64::MIN));
@@ -74,9 +72,8 @@ impl ViewTime {
 
 impl TimeSources {
     /// How long they are waited for; `None` is for ever.
-    fn wait(&self, pauses: &mut BTreeMap<u64, Pauses>, now: Duration) -> Option<Duration> {
-        let waits: Option<Vec<_>> =
-            self.by_watermark.iter().map(|source| pauses.entry(source.id).or_default().observe(source, now)).collect();
+    fn wait(&self) -> Option<Duration> {
+        let waits: Option<Vec<_>> = self.by_watermark.iter().map(|source| shoal_stream::wait_for(source)).collect();
         waits?.into_iter().max().filter(|_| !self.is_delayed)
     }
 }

@@ -60,6 +60,9 @@ pub struct OwnedStreamView {
     pub set_aside: u64,
     #[serde(default)]
     pub set_aside_reason: Option<String>,
+    /// The values that a connector has left out because no column has their field, by the field's name.
+    #[serde(default)]
+    pub unknown_fields: BTreeMap<String, u64>,
     /// The input that holds it up, and how.
     #[serde(default)]
     pub waits_for: Option<String>,
@@ -73,9 +76,26 @@ pub struct OwnedStreamView {
 
 impl From<LiveReport> for OwnedStreamView {
     fn from(report: LiveReport) -> Self {
-        let LiveReport { status, owner, set_aside, set_aside_reason, waits_for, newest_after, retained_bytes, .. } =
-            report;
-        Self { set_aside, set_aside_reason, waits_for, newest_after, retained_bytes, ..(status, owner).into() }
+        let LiveReport {
+            status,
+            owner,
+            set_aside,
+            set_aside_reason,
+            unknown_fields,
+            waits_for,
+            newest_after,
+            retained_bytes,
+            ..
+        } = report;
+        Self {
+            set_aside,
+            set_aside_reason,
+            unknown_fields,
+            waits_for,
+            newest_after,
+            retained_bytes,
+            ..(status, owner).into()
+        }
     }
 }
 
@@ -86,6 +106,7 @@ impl From<(LiveStatus, Option<KeyName>)> for OwnedStreamView {
             owner: owner.map(|name| name.to_string()),
             set_aside: 0,
             set_aside_reason: None,
+            unknown_fields: BTreeMap::new(),
             waits_for: None,
             retained_bytes: None,
             newest_after: 0,

@@ -30,11 +30,11 @@ impl LiveCompute for Engine {
     fn intake_whole(
         &self,
         name: &ObjectName,
-        source: &LiveDefinition,
+        source: Arc<Live>,
         format: Format,
         records: Vec<(Record, Envelope)>,
     ) -> BoxFuture<'static, Result<Intake>> {
-        let (name, source) = (name.clone(), source.clone());
+        let name = name.clone();
         self.spawn(async move { live::intake_whole(name.as_str(), &source, format, &records) })
     }
 
@@ -64,12 +64,17 @@ impl LiveCompute for Engine {
     fn intake_file(
         &self,
         name: &ObjectName,
-        source: &LiveDefinition,
+        source: Arc<Live>,
         path: &str,
         records: Records,
     ) -> BoxFuture<'static, Result<Intake>> {
-        let (name, source, path) = (name.clone(), source.clone(), path.to_owned());
-        self.spawn(async move { live::intake_file(name.as_str(), &source, path, &records) })
+        let (name, path) = (name.clone(), path.to_owned());
+        self.spawn(async move { live::intake_file(name.as_str(), &source, &path, &records) })
+    }
+
+    fn decompress(&self, name: &ObjectName, source: &LiveDefinition, file: Bytes) -> BoxFuture<'static, Result<Bytes>> {
+        let (name, source) = (name.clone(), source.clone());
+        self.spawn(async move { live::decompress(name.as_str(), &source, &file) })
     }
 
     fn stamp(&self, segment: &Segment, content: Bytes, after: u64) -> BoxFuture<'static, Result<Rows>> {
@@ -88,6 +93,10 @@ impl LiveCompute for Engine {
 
     fn last_changes(&self, key: Vec<usize>, changes: Rows) -> BoxFuture<'static, Result<Rows>> {
         self.spawn(async move { views::last_changes(&key, changes) })
+    }
+
+    fn share_a_key(&self, key: Vec<usize>, changes: [Rows; 2]) -> BoxFuture<'static, Result<bool>> {
+        self.spawn(async move { views::share_a_key(&key, &changes) })
     }
 
     fn deletions(

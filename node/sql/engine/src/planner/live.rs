@@ -26,7 +26,7 @@ mod rows;
 pub(crate) mod snapshot;
 mod table_reach;
 
-pub(crate) use self::blocks::{RowsWriter, concat, intake, intake_file, intake_whole, stamp, with_columns};
+pub(crate) use self::blocks::{RowsWriter, concat, decompress, intake, intake_file, intake_whole, stamp, with_columns};
 pub(crate) use self::change_log::key_columns;
 pub(crate) use self::clocks::view_clocks;
 pub(crate) use self::facts::{LiveFacts, columns_of, set_columns};

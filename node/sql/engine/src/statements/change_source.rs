@@ -16,8 +16,21 @@ use crate::planner::live::{RowsWriter, columns_of, intake};
 use crate::session::values::assign::assign;
 use crate::writer::{RowCounts, change_summary};
 
+/// How often a statement is run again because another writer has changed one of its rows.
+const CONFLICTS_MAX: u32 = 32;
+
 /// Returns `None` if the statement is about anything else.
 pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> Result<Option<JobPlan>> {
+    for _ in 0..CONFLICTS_MAX {
+        match Box::pin(try_change(request, change)).await {
+            Err(error @ Error::Conflict { .. }) if !error.is_in_doubt() => request.catalog.seen_live.lock().clear(),
+            done => return done,
+        }
+    }
+    Box::pin(try_change(request, change)).await
+}
+
+async fn try_change(request: &StatementRequest<'_>, change: &RowChange) -> Result<Option<JobPlan>> {
     let name = request.name;
     let Some(CatalogEntry::Live(live)) = request.catalog.entry(&name.folder).await? else { return Ok(None) };
     let source = &live.definition;
@@ -56,6 +69,6 @@ pub(super) async fn plan(request: &StatementRequest<'_>, change: &RowChange) -> 
     let taken = intake(&name.folder, source, &Records::Pushed { format: Format::Arrow, bytes: rows.finish()?.bytes })?;
     let mut counts = RowCounts::default();
     *(if deletes { &mut counts.deleted } else { &mut counts.updated }) = taken.rows.count.cast_signed();
-    let append = request.catalog.live_store()?.append(&name.folder, taken).await?;
+    let append = request.catalog.live_store()?.append(&name.folder, taken, Some(live)).await?;
     request.answer(&change_summary(&name.shown, Some(append), counts)?).map(Some)
 }

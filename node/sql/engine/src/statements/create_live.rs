@@ -1,6 +1,6 @@
 //! `CREATE SOURCE`, `CREATE MATERIALIZED VIEW` and `CREATE SINK`. Each makes a definition, which the peer stores.
 
-mod add_columns;
+mod alter_source;
 mod change_column;
 mod records;
 mod sink;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use shoal_sql::{CreateLive, IfExists, LiveBody, QueryPart, ViewBody, duration_us};
 use shoal_types::{Error, ErrorClass, Format, JobPlan, LiveDefinition, LiveKind, Result, is_remote_url};
 
-pub(super) use self::add_columns::add_columns;
+pub(super) use self::alter_source::alter_source;
 use self::source::errors_source;
 use super::create_table::{claim_folder, name_is_taken};
 use super::create_view::refuse_aliases;

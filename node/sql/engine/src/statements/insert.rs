@@ -94,7 +94,7 @@ async fn append(request: &StatementRequest<'_>, insert: &Insert, source: &LiveDe
     let records = Records::Pushed { format: Format::Arrow, bytes: rows.finish()?.bytes };
     let taken = intake(&request.name.folder, source, &records)?;
     let counts = RowCounts { inserted: taken.rows.count.cast_signed(), ..RowCounts::default() };
-    let append = request.catalog.live_store()?.append(&request.name.folder, taken).await?;
+    let append = request.catalog.live_store()?.append(&request.name.folder, taken, None).await?;
     request.answer(&change_summary(&request.name.shown, Some(append), counts)?)
 }
 

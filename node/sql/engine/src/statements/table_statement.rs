@@ -63,7 +63,7 @@ pub(super) async fn plan(
             Some(job) => Ok(job),
             None => Box::pin(change_rows::plan(request, change)).await,
         },
-        TableAction::AlterSource(alter) => Box::pin(create_live::add_columns(request, alter)).await,
+        TableAction::AlterSource(alter) => Box::pin(create_live::alter_source(request, alter)).await,
         TableAction::Alter(alter) => Box::pin(alter::plan(request, alter)).await,
         TableAction::Rename(rename) => Box::pin(rename::plan(request, rename)).await,
         TableAction::DropNames(drop) => {

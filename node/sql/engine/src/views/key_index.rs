@@ -106,9 +106,7 @@ impl KeyIndex {
 
 /// Keeps the last change of each key. The places of `key` do not count `_deleted`.
 pub(crate) fn last_changes(key: &[usize], changes: Rows) -> Result<Rows> {
-    let places: Vec<usize> = key.iter().map(|at| at + 1).collect();
-    let index =
-        KeyIndex::new(&changes.bytes, None, |rows| Ok(rows.project(&places)?.columns().to_vec())).map_err(failed)?;
+    let index = index_changes(key, &changes)?;
     let (mut last, mut at) = (Vec::new(), 0);
     while at < index.keys.len() {
         let rows = index.rows_at(at);
@@ -116,6 +114,17 @@ pub(crate) fn last_changes(key: &[usize], changes: Rows) -> Result<Rows> {
         at += rows.len();
     }
     if last.len() == at { Ok(changes) } else { index.write(last) }
+}
+
+/// Whether two streams of changes have a key in common.
+pub(crate) fn share_a_key(key: &[usize], [one, other]: &[Rows; 2]) -> Result<bool> {
+    let (one, other) = (index_changes(key, one)?, index_changes(key, other)?);
+    Ok(!other.find(&mut one.keys.iter().flatten().collect(), KeyRows::Last).is_empty())
+}
+
+fn index_changes(key: &[usize], changes: &Rows) -> Result<KeyIndex> {
+    let places: Vec<usize> = key.iter().map(|at| at + 1).collect();
+    KeyIndex::new(&changes.bytes, None, |rows| Ok(rows.project(&places)?.columns().to_vec())).map_err(failed)
 }
 
 impl Catalog<'_> {

@@ -9,7 +9,7 @@ use arrow::ipc::writer::StreamWriter;
 use parquet::arrow::ArrowWriter;
 use parquet::file::properties::{WriterProperties, WriterVersion};
 use shoal_ports::Records;
-use shoal_tables::intake::{IntakeTarget, RecordRules};
+use shoal_tables::intake::{IntakeTarget, RecordRules, UnknownFields};
 use shoal_types::Format;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipWriter};
@@ -181,7 +181,7 @@ pub(super) fn appended_rows(bytes: &[u8]) {
         name: "live/s".into(),
         schema: ROWS.schema(),
         key: Vec::new(),
-        ignores_unknown: true,
+        unknown_fields: UnknownFields::Ignore,
         horizon: None,
         rules: RecordRules::default(),
     };

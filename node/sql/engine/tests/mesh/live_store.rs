@@ -34,7 +34,7 @@ impl LiveStore for LiveNames {
         ready(Ok(!names.contains_key(name) && names.insert(name.into(), live.into()).is_none())).boxed()
     }
 
-    fn append(&self, name: &str, rows: Intake) -> BoxFuture<'static, Result<u64>> {
+    fn append(&self, name: &str, rows: Intake, _: Option<Arc<Live>>) -> BoxFuture<'static, Result<u64>> {
         ready(Ok(self.0.commit(name, rows))).boxed()
     }
 

@@ -85,10 +85,11 @@ impl StatementParser {
 
     /// `WITH (name = 'text', other.name = 3)`, if that comes next.
     fn live_options(&mut self) -> ParseResult<BTreeMap<String, String>> {
+        if self.take("WITH") { self.option_list() } else { Ok(BTreeMap::new()) }
+    }
+
+    fn option_list(&mut self) -> ParseResult<BTreeMap<String, String>> {
         let mut options = BTreeMap::new();
-        if !self.take("WITH") {
-            return Ok(options);
-        }
         self.inner.expect_token(&Token::LParen)?;
         while self.inner.peek_token() != Token::RParen {
             let name = self.inner.parse_object_name(false)?;

@@ -39,7 +39,7 @@ pub(super) type EventNotes = BTreeMap<usize, EventNote>;
 
 impl EventNote {
     /// Why it is bad if its key has no earlier row.
-    pub(super) fn incomplete(&self, target: &IntakeTarget) -> Option<String> {
+    pub(super) fn incomplete(&self, target: &IntakeTarget<'_>) -> Option<String> {
         Some(format!(
             "the database has not sent the value of {}, which is long and unchanged, and the source has no earlier \
              row of this key; in PostgreSQL say ALTER TABLE … REPLICA IDENTITY FULL, and update the row again",
@@ -49,19 +49,19 @@ impl EventNote {
 }
 
 /// Whether a row is an event of a database, and its key fits.
-pub(super) fn is_keyed_event(target: &IntakeTarget, columns: &[ArrayRef], events: &EventNotes, row: usize) -> bool {
+pub(super) fn is_keyed_event(target: &IntakeTarget<'_>, columns: &[ArrayRef], events: &EventNotes, row: usize) -> bool {
     !target.key.is_empty() && events.contains_key(&row) && target.key.iter().all(|at| columns[*at].is_valid(row))
 }
 
 /// Returns a delete whose key is yet to be filled in.
-pub(super) fn delete(target: &IntakeTarget) -> Vec<ValueText<'static>> {
+pub(super) fn delete(target: &IntakeTarget<'_>) -> Vec<ValueText<'static>> {
     (0..target.schema.fields().len()).map(|at| (at == 0).then(|| "true".into())).collect()
 }
 
 /// Adds a fault for each row that lacks a value. With a primary key, it makes `_deleted` true or false, and the other
 /// values of a delete NULL. A bad row becomes a delete. Returns the schema that the good rows fit.
 pub(super) fn check_nulls(
-    target: &IntakeTarget,
+    target: &IntakeTarget<'_>,
     columns: &mut [ArrayRef],
     events: &EventNotes,
     faults: &mut RowFaults,

@@ -56,7 +56,7 @@ fn read_batches(
     let target = rows.target;
     let unreadable =
         |error: ArrowError| -> Error { target.bad(format!("it cannot be read as {format}: {error}"), RESEND) };
-    let (names, mut before) = (ColumnFinder::new(target.schema.fields(), target.ignores_unknown), 0);
+    let (names, mut before) = (ColumnFinder::new(target.schema.fields(), target.unknown_fields), 0);
     let rules = target.value_rules();
     for whole in batches {
         let whole = whole.map_err(unreadable)?;
@@ -86,7 +86,12 @@ fn read_batches(
     Ok(())
 }
 
-fn convert(given: &ArrayRef, field: &Field, rules: ValueRules, faults: &mut RowFaults) -> Result<ArrayRef, ArrowError> {
+fn convert(
+    given: &ArrayRef,
+    field: &Field,
+    rules: ValueRules<'_>,
+    faults: &mut RowFaults,
+) -> Result<ArrayRef, ArrowError> {
     if let Some(values) = convert_parts(given, field, rules, faults)? {
         return Ok(values);
     }
@@ -126,7 +131,7 @@ fn convert(given: &ArrayRef, field: &Field, rules: ValueRules, faults: &mut RowF
 fn convert_parts(
     given: &ArrayRef,
     field: &Field,
-    rules: ValueRules,
+    rules: ValueRules<'_>,
     faults: &mut RowFaults,
 ) -> Result<Option<ArrayRef>, ArrowError> {
     let to = field.data_type();
@@ -143,7 +148,9 @@ fn convert_parts(
         }
         (DataType::Struct(its), DataType::Struct(parts)) => {
             let names = its.iter().map(|field| field.name().as_str());
-            let Ok(places) = ColumnFinder::new(parts, rules.ignores_unknown).places(names) else { return Ok(None) };
+            let Ok(places) = ColumnFinder::nested(field, parts, rules.unknown_fields).places(names) else {
+                return Ok(None);
+            };
             let source = |place: Option<usize>| place.map(|at| Arc::clone(given.as_struct().column(at)));
             (OffsetBuffer::from_lengths(vec![1; given.len()]), places.into_iter().map(source).collect())
         }

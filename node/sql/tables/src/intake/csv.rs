@@ -17,7 +17,7 @@ pub(super) fn read_file<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8]) -> R
     if head.has_broken_quote {
         return Err(target.bad(SniffedHeader::BROKEN_QUOTE.into(), "close it, or write it twice"));
     }
-    let finder = ColumnFinder::new(target.schema.fields(), target.ignores_unknown);
+    let finder = ColumnFinder::new(target.schema.fields(), target.unknown_fields);
     let places = finder.places(head.names.iter().map(String::as_str)).map_err(|why| {
         let line = 1 + count_lines(above.trim_ascii_end());
         target.bad(format!("line {line}: {why}"), "CSV begins with a line that names its columns")

@@ -32,7 +32,7 @@ const EMPTY_BYTES: usize = 5;
 pub(super) type Change = (Vec<ValueText<'static>>, EventNote);
 
 /// Whether a message has Debezium's values, also if it has been flattened into a row.
-pub(super) fn is_event(target: &IntakeTarget, envelope: &Envelope) -> bool {
+pub(super) fn is_event(target: &IntakeTarget<'_>, envelope: &Envelope) -> bool {
     target.rules.content == MessageContent::Debezium
         || target.rules.tells_types()
         || !target.key.is_empty() && envelope.headers.iter().any(|(name, _)| name.starts_with("__debezium."))
@@ -41,7 +41,7 @@ pub(super) fn is_event(target: &IntakeTarget, envelope: &Envelope) -> bool {
 /// Returns the changes in their order. `key` has the columns of the primary key that the table has.
 pub(super) fn changes(
     event: &DecodedJson<'_>,
-    target: &IntakeTarget,
+    target: &IntakeTarget<'_>,
     names: &ColumnFinder<'_>,
     key: &[usize],
 ) -> Result<Vec<Change>, String> {
@@ -83,7 +83,7 @@ pub(super) fn changes(
 }
 
 /// Reads the JSON of each column. It goes on after a fault, so that the key is known.
-pub(super) fn change(values: Result<Vec<Option<&str>>, String>, target: &IntakeTarget, is_typed: bool) -> Change {
+pub(super) fn change(values: Result<Vec<Option<&str>>, String>, target: &IntakeTarget<'_>, is_typed: bool) -> Change {
     let fields = target.schema.fields();
     let (mut row, mut note) =
         (vec![None; fields.len()], EventNote { fault: values.as_ref().err().cloned(), ..EventNote::default() });

@@ -47,7 +47,7 @@ impl EnvelopeValues {
 
 /// The columns of a source that envelopes fill.
 pub(super) struct EnvelopeColumns<'a> {
-    target: &'a IntakeTarget,
+    target: &'a IntakeTarget<'a>,
     metadata: Vec<(usize, &'a MetadataItem)>,
     /// The primary key without its columns of metadata.
     pub key: Vec<usize>,
@@ -55,7 +55,7 @@ pub(super) struct EnvelopeColumns<'a> {
 }
 
 impl<'a> EnvelopeColumns<'a> {
-    pub(super) fn of(target: &'a IntakeTarget) -> Self {
+    pub(super) fn of(target: &'a IntakeTarget<'a>) -> Self {
         let fields = target.schema.fields();
         let item = |at: usize| target.rules.metadata.get(fields[at].name());
         let metadata = (0..fields.len()).filter_map(|at| Some((at, item(at)?))).collect();
@@ -108,7 +108,7 @@ impl<'a> EnvelopeColumns<'a> {
 
     /// Returns the JSON for each column of the primary key. A key must have these fields and no others.
     fn key_members<'j>(&self, members: Vec<(&'j str, &'j str)>) -> Result<Vec<&'j str>, String> {
-        let found = ColumnFinder::new(&self.key_fields, false).raw_values(&members);
+        let found = ColumnFinder::new(&self.key_fields, super::UnknownFields::Refuse).raw_values(&members);
         found.ok().and_then(|values| values.into_iter().collect()).ok_or_else(|| {
             let its: Vec<&str> = members.iter().map(|(name, _)| name.trim_matches('"')).collect();
             let ours: Vec<&str> = self.key_fields.iter().map(|field| field.name().as_str()).collect();

@@ -10,7 +10,11 @@ use super::IntakeTarget;
 use super::values::{RowFaults, parse_column};
 
 /// Fills in where a record has no value itself. Of two folders with one name the inner counts, as in a query.
-pub(super) fn fill(target: &IntakeTarget, columns: &mut [ArrayRef], faults: &mut RowFaults) -> Result<(), ArrowError> {
+pub(super) fn fill(
+    target: &IntakeTarget<'_>,
+    columns: &mut [ArrayRef],
+    faults: &mut RowFaults,
+) -> Result<(), ArrowError> {
     let folders: Vec<_> = partition_pairs(&target.path).collect();
     for (field, column) in target.schema.fields().iter().zip(columns).filter(|(_, column)| column.null_count() > 0) {
         let folder = folders.iter().rfind(|(name, _)| name.to_lowercase() == field.name().to_lowercase());

@@ -9,7 +9,7 @@ use crate::json::{JsonParser, JsonReadError};
 
 /// Reads all objects of a text. Their place is `message`, or else their line.
 pub(super) fn read<'a>(rows: &mut RecordCollector<'a>, text: &'a [u8], message: Option<u64>) -> Result<()> {
-    let names = ColumnFinder::new(rows.target.schema.fields(), rows.target.ignores_unknown);
+    let names = ColumnFinder::new(rows.target.schema.fields(), rows.target.unknown_fields);
     let is_array = text.trim_ascii_start().starts_with(b"[") && text.trim_ascii_end().ends_with(b"]");
     let (mut at, end) = match is_array {
         true => (text.len() - text.trim_ascii_start().len() + 1, text.trim_ascii_end().len() - 1),

@@ -3,12 +3,16 @@
 use std::cell::OnceCell;
 use std::collections::HashMap;
 
-use arrow::datatypes::Fields;
+use arrow::datatypes::{Field, Fields};
 use shoal_types::{LiveDefinition, Result};
 
+use super::UnknownFields;
 use super::values::ValueText;
 use crate::csv::shorten_value;
 use crate::json::JsonParser;
+
+const UNKNOWN_REMEDY: &str =
+    "; ALTER SOURCE adds a column, and a source WITH (unknown_fields = 'ignore') leaves it out";
 
 /// Returns the content of a string, the JSON of any other value, and `None` for `null`.
 pub(super) fn text_of(json: &str) -> Result<ValueText<'_>, String> {
@@ -46,14 +50,24 @@ pub(super) fn member<'a>(members: &[(&str, &'a str)], name: &str) -> Option<&'a 
 pub(super) struct ColumnFinder<'f> {
     columns: &'f Fields,
     by_lowercase: OnceCell<HashMap<String, usize>>,
-    ignores_unknown: bool,
+    unknown_fields: UnknownFields<'f>,
+    /// The name of the struct whose parts the columns are, if they are not those of the source.
+    parent: Option<&'f str>,
     /// The columns that need a field if a record has one of nearly their name.
     spell_checked: Vec<usize>,
 }
 
 impl<'f> ColumnFinder<'f> {
-    pub(super) fn new(columns: &'f Fields, ignores_unknown: bool) -> Self {
-        Self { columns, by_lowercase: OnceCell::new(), ignores_unknown, spell_checked: Vec::new() }
+    pub(super) fn new(columns: &'f Fields, unknown_fields: UnknownFields<'f>) -> Self {
+        Self { columns, by_lowercase: OnceCell::new(), unknown_fields, parent: None, spell_checked: Vec::new() }
+    }
+
+    /// Finds the parts of a nested value. No record is kept of which have had a value, so only their names can show
+    /// a misspelling.
+    pub(super) fn nested(parent: &'f Field, parts: &'f Fields, unknown_fields: UnknownFields<'f>) -> Self {
+        let is_counted = matches!(unknown_fields, UnknownFields::Count(_));
+        let spell_checked = (0..parts.len()).filter(|_| is_counted).collect();
+        Self { parent: Some(parent.name()), spell_checked, ..Self::new(parts, unknown_fields) }
     }
 
     /// Refuses records that show one of these columns to be misspelt. It suits records that have all their fields.
@@ -63,21 +77,17 @@ impl<'f> ColumnFinder<'f> {
 
     /// Returns, for each column, the place of its field among `names`.
     pub(super) fn places<'n>(&self, names: impl Iterator<Item = &'n str>) -> Result<Vec<Option<usize>>, String> {
-        let (mut places, mut unknown, mut alike) = (vec![None; self.columns.len()], None, Vec::new());
-        let mut unused = Vec::new();
+        let (mut places, mut unused, mut alike) = (vec![None; self.columns.len()], Vec::new(), Vec::new());
         let twice = |name: &str| Err(format!("it has the field '{name}' twice"));
         for (at, name) in names.enumerate() {
             match self.column(name, at) {
                 Some(column) if self.columns[column].name() != name => alike.push((column, at, name)),
                 Some(column) if places[column].is_some() => return twice(name),
                 Some(column) => places[column] = Some(at),
-                None => {
-                    unknown = unknown.or(Some(name));
-                    unused.extend((!self.spell_checked.is_empty()).then_some(name));
-                }
+                None => unused.push(name),
             }
         }
-        unknown = unknown.or(alike.iter().find(|(column, ..)| places[*column].is_some()).map(|(.., name)| *name));
+        unused.extend(alike.iter().filter(|(column, ..)| places[*column].is_some()).map(|(.., name)| *name));
         alike.retain(|(column, ..)| places[*column].is_none());
         for (column, at, name) in alike {
             if places[column].replace(at).is_some() {
@@ -93,18 +103,23 @@ impl<'f> ColumnFinder<'f> {
                 ));
             }
         }
-        match unknown.filter(|_| !self.ignores_unknown || places.iter().all(Option::is_none)) {
-            None => Ok(places),
-            Some(name) => {
-                let known: Vec<&str> = self.columns.iter().map(|column| column.name().as_str()).collect();
-                let remedy = if self.ignores_unknown {
-                    ""
-                } else {
-                    "; ALTER SOURCE adds a column, and a source WITH (unknown_fields = 'ignore') leaves it out"
-                };
-                Err(format!("its field '{}' is none of {}{remedy}", shorten_value(name), known.join(", ")))
-            }
+        let refusal = |name: &str, remedy: &str| {
+            let known: Vec<&str> = self.columns.iter().map(|column| column.name().as_str()).collect();
+            format!("its field '{}' is none of {}{remedy}", shorten_value(name), known.join(", "))
+        };
+        match (self.unknown_fields, unused.first()) {
+            (UnknownFields::Refuse, Some(name)) => return Err(refusal(name, UNKNOWN_REMEDY)),
+            (_, Some(name)) if places.iter().all(Option::is_none) => return Err(refusal(name, "")),
+            (UnknownFields::Count(counter), _) => match self.parent {
+                Some(parent) => unused.iter().try_for_each(|name| counter.count(&format!("{parent}.{name}")))?,
+                None => {
+                    unused.iter().try_for_each(|name| counter.count(name))?;
+                    counter.note_places(&places);
+                }
+            },
+            (UnknownFields::Refuse | UnknownFields::Ignore, _) => {}
         }
+        Ok(places)
     }
 
     /// Returns the text of each column, given the members of a JSON object as written.
@@ -136,7 +151,7 @@ impl<'f> ColumnFinder<'f> {
 const SPELL_CHECKED_LETTERS_MIN: usize = 5;
 
 /// Whether two names differ only in capitals and underscores, or also in one letter or the order of two.
-fn is_misspelling(column: &str, field: &str) -> bool {
+pub(super) fn is_misspelling(column: &str, field: &str) -> bool {
     let letters = |name: &str| name.chars().filter(|it| *it != '_').flat_map(char::to_lowercase).collect::<Vec<_>>();
     let (column, field) = (letters(column), letters(field));
     let start = column.iter().zip(&field).take_while(|(one, other)| one == other).count();

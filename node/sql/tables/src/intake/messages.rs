@@ -9,10 +9,12 @@ use super::envelope::EnvelopeColumns;
 use super::members::{ColumnFinder, members_of, owned_text};
 use super::rules::MessageContent;
 use super::values::ValueText;
-use super::{IntakeRows, IntakeTarget, RecordCollector, bytes_max, changes, connect, csv, debezium, json};
+use super::{
+    IntakeRows, IntakeTarget, RecordCollector, UnknownFields, bytes_max, changes, connect, csv, debezium, json,
+};
 use crate::csv::shorten_value;
 
-impl IntakeTarget {
+impl IntakeTarget<'_> {
     /// The place of a bad record is the index of its message.
     ///
     /// # Errors
@@ -44,7 +46,7 @@ impl IntakeTarget {
             rows: RecordCollector { partial, ..RecordCollector::new(self, usize::MAX) },
             decoder: MessageDecoder::new(&self.rules),
             columns: EnvelopeColumns::of(self),
-            names: ColumnFinder::new(self.schema.fields(), self.ignores_unknown).check_spelling(self.schema_columns()),
+            names: ColumnFinder::new(self.schema.fields(), self.unknown_fields).check_spelling(self.schema_columns()),
         };
         for ((record, envelope), place) in messages.iter().zip(0..) {
             reader.read(format, record, envelope, place)?;
@@ -58,7 +60,8 @@ impl IntakeTarget {
     /// Returns the columns that come from payloads with a schema. Their source ignores unknown fields by default, so a
     /// misspelt column would always be NULL.
     fn schema_columns(&self) -> Vec<usize> {
-        let has_schema = self.ignores_unknown && self.rules.content != MessageContent::Text;
+        let has_schema =
+            matches!(self.unknown_fields, UnknownFields::Ignore) && self.rules.content != MessageContent::Text;
         let is_of_payload = |at: &usize| {
             (*at > 0 || self.key.is_empty())
                 && !self.key.contains(at)

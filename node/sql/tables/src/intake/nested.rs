@@ -27,12 +27,12 @@ pub fn parse_json_texts(texts: &dyn Array, to: &DataType) -> Result<ArrayRef, Ar
 pub(super) fn parse_column(
     texts: &[ValueText<'_>],
     field: &Field,
-    rules: ValueRules,
+    rules: ValueRules<'_>,
     faults: &mut RowFaults,
 ) -> Result<ArrayRef, ArrowError> {
     let to = field.data_type();
     let parts = parts_of(to)?;
-    let names = ColumnFinder::new(&parts, rules.ignores_unknown);
+    let names = ColumnFinder::nested(field, &parts, rules.unknown_fields);
     // `owners` has the row of the column for each row of the parts.
     let (mut columns, mut owners) = (vec![Vec::new(); parts.len()], Vec::new());
     let (mut lengths, mut is_valid) = (Vec::new(), Vec::new());

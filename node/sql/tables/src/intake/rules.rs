@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::UnknownFields;
+
 /// It is stored as JSON. The defaults are the rules of a source that has stored none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -74,7 +76,7 @@ pub enum MetadataItem {
 
 /// The rules that hold for each value, also within a nested one.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct ValueRules {
-    pub ignores_unknown: bool,
+pub(super) struct ValueRules<'a> {
+    pub unknown_fields: UnknownFields<'a>,
     pub binary: ByteSpelling,
 }

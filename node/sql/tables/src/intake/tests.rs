@@ -18,20 +18,20 @@ use super::*;
 
 const TIME: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
-fn target(columns: &[(&str, DataType)]) -> IntakeTarget {
+fn target(columns: &[(&str, DataType)]) -> IntakeTarget<'static> {
     let fields: Vec<_> = columns.iter().map(|(name, of)| Field::new(*name, of.clone(), *name != "at")).collect();
     IntakeTarget {
         path: String::new(),
         name: "live/s".into(),
         schema: Arc::new(Schema::new(fields)),
         key: Vec::new(),
-        ignores_unknown: false,
+        unknown_fields: UnknownFields::Refuse,
         horizon: None,
         rules: RecordRules::default(),
     }
 }
 
-fn bids() -> IntakeTarget {
+fn bids() -> IntakeTarget<'static> {
     target(&[("n", DataType::Int32), ("who", DataType::Utf8), ("at", TIME)])
 }
 
@@ -125,7 +125,7 @@ fn bad_records_are_set_aside_with_their_lines_and_the_first_refuses_a_push() {
         let error = bids().take_in(&Records::Pushed { format: Format::Bytes, bytes: text.into() }).unwrap_err();
         assert!(error.to_string().contains(&format!("line {}: 'x' does not fit the column n", bad[0])), "{error}");
     }
-    let lenient = IntakeTarget { ignores_unknown: true, ..bids() };
+    let lenient = IntakeTarget { unknown_fields: UnknownFields::Ignore, ..bids() };
     let messages = ["[{\"at\": 0, \"more\": 1}, {\"at\": 1}]", "no\njson", "{\"more\": 1}"].map(Bytes::from).to_vec();
     let taken = lenient.take_in(&Records::Messages { format: Format::Json, messages }).unwrap();
     assert_eq!((rows(&taken).len(), places(&taken)), (2, vec![1, 2]));
@@ -146,7 +146,9 @@ fn a_spelling_is_taken_only_where_the_file_leaves_no_doubt() {
         (DataType::Date32, "v\n01/02/2026\n", &[], &[2]),
         (DataType::Utf8, "v\na;b\nc;d\n", &["a;b", "c;d"], &[]),
     ] {
-        let taken = IntakeTarget { ignores_unknown: true, ..target(&[("v", of)]) }.take_in(&file(text)).unwrap();
+        let taken = IntakeTarget { unknown_fields: UnknownFields::Ignore, ..target(&[("v", of)]) }
+            .take_in(&file(text))
+            .unwrap();
         assert_eq!(rows(&taken), wanted, "{text}");
         assert_eq!(places(&taken), bad, "{text}");
     }

@@ -63,7 +63,7 @@ pub fn can_take(of: &DataType) -> bool {
 pub(super) fn parse_column(
     texts: &[ValueText<'_>],
     field: &Field,
-    rules: ValueRules,
+    rules: ValueRules<'_>,
     faults: &mut RowFaults,
 ) -> Result<ArrayRef, ArrowError> {
     let to = field.data_type();

@@ -6,7 +6,9 @@ use serde::{Deserialize, Serialize};
 use shoal_ports::StoredFile;
 use shoal_stored::{Kind, Stored};
 
-type Key = [u8; 16];
+use super::text_file::{first_byte, is_line_break};
+
+pub(super) type Key = [u8; 16];
 
 /// The hash of each file's name, with that of its version. A file that can be read on has a second entry, under the
 /// complement of that hash: its [`TakenPrefix`].
@@ -14,6 +16,9 @@ type Key = [u8; 16];
 pub(super) struct FileMemo {
     #[serde(with = "packed_entries")]
     entries: BTreeMap<Key, [u8; 8]>,
+    /// The [`TakenPrefix::lines`] of each file, under the hash of its name.
+    #[serde(with = "packed_entries", default)]
+    lines: BTreeMap<Key, [u8; 8]>,
     /// The entries that the last listing had no file for.
     #[serde(skip)]
     missed: BTreeSet<Key>,
@@ -23,9 +28,22 @@ impl Stored for FileMemo {
     const KIND: Kind = Kind::FileMemo;
 }
 
-/// The length and the hash of the bytes that were taken of a file.
+/// The bytes that were taken of a text file.
 #[derive(Clone, Copy)]
-pub(super) struct TakenPrefix(u64);
+pub(super) struct TakenPrefix {
+    /// Their length and their hash.
+    digest: u64,
+    /// The hashes of their first and their last record, if those are lines.
+    lines: Option<[u8; 8]>,
+}
+
+/// The entries whose content is no longer under their name, and may be under another.
+#[derive(Default)]
+pub(super) struct DisplacedFiles {
+    by_version: BTreeMap<[u8; 8], Vec<Key>>,
+    by_prefix: BTreeMap<u64, Vec<Key>>,
+    claimed: BTreeSet<Key>,
+}
 
 impl FileMemo {
     pub(super) fn has_version(&self, file: &StoredFile) -> bool {
@@ -38,14 +56,64 @@ impl FileMemo {
         if !self.entries.contains_key(&key) {
             return Some(TakenPrefix::of(&[]));
         }
-        self.entries.get(&complement(key)).map(|it| TakenPrefix(u64::from_le_bytes(*it)))
+        self.entries
+            .get(&complement(key))
+            .map(|it| TakenPrefix { digest: u64::from_le_bytes(*it), lines: self.lines.get(&key).copied() })
+    }
+
+    pub(super) fn has_name(&self, file: &StoredFile) -> bool {
+        self.entries.contains_key(&hash(&file.file.name))
+    }
+
+    /// The versions of all files, among other values.
+    pub(super) fn versions(&self) -> BTreeSet<[u8; 8]> {
+        self.entries.values().copied().collect()
+    }
+
+    /// The entries of all names but those that still have their content.
+    pub(super) fn displaced(&self, in_place: &BTreeSet<Key>) -> DisplacedFiles {
+        let mut displaced = DisplacedFiles::default();
+        let is_displaced = |key: Key| !in_place.contains(&key) && !in_place.contains(&complement(key));
+        // Without its name, a version cannot be told from a prefix. Only the right reading ever matches.
+        for (key, value) in self.entries.iter().filter(|(key, _)| is_displaced(**key)) {
+            displaced.by_version.entry(*value).or_default().push(*key);
+            displaced.by_prefix.entry(u64::from_le_bytes(*value)).or_default().push(complement(*key));
+        }
+        displaced
+    }
+
+    /// Moves entries from one name to another, all at once.
+    pub(super) fn rename(&mut self, moves: &[(Key, Key)]) {
+        let removed: Vec<_> = moves.iter().map(|(from, to)| (*to, self.remove(*from))).collect();
+        for (to, entry) in removed {
+            self.retire(to);
+            self.put(to, entry);
+        }
+    }
+
+    /// Frees a name. Its entry is kept as that of a missing file, since its content may yet appear elsewhere.
+    pub(super) fn retire(&mut self, name: Key) {
+        let entry = self.remove(name);
+        self.put(hash([&name[..], &entry[0].unwrap_or_default()].concat()), entry);
+    }
+
+    fn remove(&mut self, name: Key) -> [Option<[u8; 8]>; 3] {
+        [self.entries.remove(&name), self.entries.remove(&complement(name)), self.lines.remove(&name)]
+    }
+
+    fn put(&mut self, name: Key, [version, prefix, lines]: [Option<[u8; 8]>; 3]) {
+        self.entries.extend(version.map(|it| (name, it)));
+        self.entries.extend(prefix.map(|it| (complement(name), it)));
+        self.lines.extend(lines.map(|it| (name, it)));
     }
 
     /// Returns whether the name is new.
     pub(super) fn insert(&mut self, file: &StoredFile, taken: Option<TakenPrefix>) -> bool {
         let key = hash(&file.file.name);
         self.entries.remove(&complement(key));
-        self.entries.extend(taken.map(|it| (complement(key), it.0.to_le_bytes())));
+        self.lines.remove(&key);
+        self.entries.extend(taken.map(|it| (complement(key), it.digest.to_le_bytes())));
+        self.lines.extend(taken.and_then(|it| Some((key, it.lines?))));
         self.entries.insert(key, hash(&file.etag)).is_none()
     }
 
@@ -55,6 +123,7 @@ impl FileMemo {
         let (is_present, before) =
             (|key: &Key| present.contains(key) || present.contains(&complement(*key)), self.entries.len());
         self.entries.retain(|key, _| is_present(key) || !self.missed.contains(key));
+        self.lines.retain(|key, _| self.entries.contains_key(key));
         self.missed = self.entries.keys().copied().filter(|key| !is_present(key)).collect();
         self.entries.len() < before
     }
@@ -66,13 +135,66 @@ impl FileMemo {
 
 impl TakenPrefix {
     pub(super) fn of(bytes: &[u8]) -> Self {
-        Self((bytes.len() as u64) << 32 | u64::from(u32::from_le_bytes(hash(bytes))))
+        let start = first_byte(bytes);
+        // CSV begins with a header, and a line of a JSON array is no record.
+        let records = || lines_of(bytes).filter(|_| start != Some(b'['));
+        let ends =
+            records().nth(usize::from(start != Some(b'{'))).and_then(|first| Some([first, records().next_back()?]));
+        let lines = ends.and_then(|ends| ends.map(hash::<4>).as_flattened().try_into().ok());
+        Self { digest: digest(bytes.len(), blake3::Hasher::new().update(bytes)), lines }
+    }
+
+    pub(super) fn is_empty(self) -> bool {
+        length_of(self.digest) == 0
     }
 
     /// Its length, if `bytes` begin with it.
     pub(super) fn length_in(self, bytes: &[u8]) -> Option<usize> {
-        bytes.get(..(self.0 >> 32) as usize).filter(|taken| Self::of(taken).0 == self.0).map(<[u8]>::len)
+        let taken = bytes.get(..length_of(self.digest))?;
+        (digest(taken.len(), blake3::Hasher::new().update(taken)) == self.digest).then_some(taken.len())
     }
+
+    /// Whether `bytes` have neither its first nor its last record, so that they are another file and not an edit.
+    pub(super) fn is_unrelated_to(self, bytes: &[u8]) -> bool {
+        self.lines.is_some_and(|known| lines_of(bytes).all(|line| !known.as_chunks::<4>().0.contains(&hash(line))))
+    }
+}
+
+impl DisplacedFiles {
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_version.is_empty()
+    }
+
+    /// Returns the earlier name of a file that has not changed since it was taken. Each is returned once.
+    pub(super) fn claim_version(&mut self, file: &StoredFile) -> Option<Key> {
+        let names = self.by_version.get_mut(&hash(&file.etag))?;
+        std::iter::from_fn(|| names.pop()).find(|name| self.claimed.insert(*name))
+    }
+
+    /// The same for a text that begins with what was taken of a file. The longest match wins.
+    pub(super) fn claim_prefix(&mut self, text: &[u8]) -> Option<Key> {
+        let (mut hasher, mut length, mut matches) = (blake3::Hasher::new(), 0, Vec::new());
+        while let Some((next, _)) = self.by_prefix.range((length as u64 + 1) << 32..).next()
+            && let Some(more) = text.get(length..length_of(*next))
+        {
+            length += more.len();
+            matches.extend(self.by_prefix.get(&digest(length, hasher.update(more))).into_iter().flatten().copied());
+        }
+        matches.into_iter().rev().find(|name| self.claimed.insert(*name))
+    }
+}
+
+fn digest(length: usize, hasher: &blake3::Hasher) -> u64 {
+    let [a, b, c, d, ..] = *hasher.finalize().as_bytes();
+    (length as u64) << 32 | u64::from(u32::from_le_bytes([a, b, c, d]))
+}
+
+fn length_of(digest: u64) -> usize {
+    (digest >> 32) as usize
+}
+
+fn lines_of(text: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
+    text.split(is_line_break).map(<[u8]>::trim_ascii).filter(|line| !line.is_empty())
 }
 
 fn complement(key: Key) -> Key {

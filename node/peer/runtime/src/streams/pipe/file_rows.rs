@@ -19,6 +19,8 @@ pub(super) struct FileOutcome {
     /// The reason why it is not read, in place of its rows.
     pub(super) outcome: Result<Intake, String>,
     pub(super) taken: Option<TakenPrefix>,
+    /// Whether it has taken the name of an unrelated file.
+    pub(super) is_successor: bool,
     /// Whether it is unreadable, or ends in the middle of a record.
     pub(super) looks_unfinished: bool,
 }
@@ -46,13 +48,25 @@ impl Pipe {
         let found = if is_remote_url(name) { Some(listed.clone()) } else { store.find(name).await? };
         let Some(file) = found.filter(|file| !memo.has_version(file)) else { return Ok(None) };
         let taken = memo.taken(&file);
-        let mut read = FileOutcome { file, outcome: Err(CHANGED.into()), taken, looks_unfinished: false };
+        let mut read =
+            FileOutcome { file, outcome: Err(CHANGED.into()), taken, is_successor: false, looks_unfinished: false };
         if read.file.bytes > APPEND_BYTES_MAX as u64 {
             let mib = APPEND_BYTES_MAX >> 20;
             read.outcome = Err(format!("the file is longer than {mib} MiB; cut it, or add it with INSERT"));
         } else if let Some(taken) = taken {
-            let mut bytes = store.read(&read.file).await?;
-            let Some(start) = taken.length_in(&bytes) else { return Ok(Some(read)) };
+            // A log may have been compressed since its first lines were taken.
+            let mut bytes = match taken.is_empty() {
+                true => store.read(&read.file).await?,
+                false => self.read_text(store, &read.file).await?,
+            };
+            let start = match taken.length_in(&bytes) {
+                Some(start) => start,
+                None if taken.is_unrelated_to(&bytes) => {
+                    (read.is_successor, read.taken) = (true, Some(TakenPrefix::of(&[])));
+                    0
+                }
+                None => return Ok(Some(read)),
+            };
             let (format, whole) = (format.unwrap_or_else(|| format_of(name)), whole_lines(&bytes));
             if keeps_growing && is_text(format, &bytes) && start < whole && whole < bytes.len() {
                 bytes.truncate(whole);
@@ -81,7 +95,7 @@ impl Pipe {
         let format = if is_json && start > 0 { Format::Json } else { format };
         let records = Records::File { format, bytes: rest };
         let (engine, path) = (self.streams.engine()?, &read.file.file.name);
-        let mut intake = engine.intake_file(&self.name, &self.live.definition, path, records).await?;
+        let mut intake = engine.intake_file(&self.name, self.live.clone(), path, records).await?;
         intake.rejected.iter_mut().for_each(|it| it.place += lines_skipped);
         let cut_at = is_text.then(|| cut_record(bytes, start, &intake, is_json)).flatten();
         let is_open = match is_json {
@@ -102,7 +116,7 @@ impl Pipe {
     async fn header_length(&self, text: Bytes) -> Result<Option<usize>> {
         for length in header_lengths(&text).into_iter().filter(|length| *length > 0) {
             let records = Records::File { format: Format::Csv, bytes: text.slice(..length) };
-            match self.streams.engine()?.intake(&self.name, &self.live.definition, records).await {
+            match self.streams.engine()?.intake_file(&self.name, self.live.clone(), "", records).await {
                 Ok(intake) if intake.rows.count == 0 && intake.rejected.is_empty() => return Ok(Some(length)),
                 Ok(_) | Err(Error::BadData { .. } | Error::Invalid { .. }) => {}
                 Err(error) => return Err(error),

@@ -3,7 +3,7 @@
 //! The position's memo has a hash of each file that was taken and is still there. So it is as long
 //! as the folder is, however many files have passed through.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
@@ -76,11 +76,16 @@ impl Pipe {
         loop {
             let store = self.streams.files_for(&self.name, &self.live)?;
             let mut files = list(&*store, folder).await?;
-            let (has_forgotten, now) = (memo.forget_missing(&files), self.now());
+            let has_renames = Box::pin(self.follow_renames(&*store, &files, &mut memo)).await?;
+            let (is_memo_changed, now) = (memo.forget_missing(&files) || has_renames, self.now());
             files.retain(|it| !memo.has_version(it));
             files.sort_by_key(|it| it.modified_ms);
             waiting.observe(&files, now);
-            let is_ready = |it: &FileOutcome| !it.looks_unfinished || waiting.has_settled(&it.file);
+            let taken_versions = if files.is_empty() { BTreeSet::new() } else { memo.versions() };
+            // A copy may be the first half of a rename.
+            let is_copy =
+                |it: &FileOutcome| !it.file.etag.is_empty() && taken_versions.contains(&hash::<8>(&it.file.etag));
+            let is_ready = |it: &FileOutcome| !(it.looks_unfinished || is_copy(it)) || waiting.has_settled(&it.file);
             let (mut rest, mut behind) = (files.as_slice(), files.len());
             self.state.note_behind(behind as u64, None, self.streams.wall_us());
             while !rest.is_empty() {
@@ -110,7 +115,7 @@ impl Pipe {
                 }
             }
             let idle_us = if files.is_empty() { self.idle_us() } else { 0 };
-            if has_forgotten && behind == files.len() {
+            if is_memo_changed && behind == files.len() {
                 self.append_files(Vec::new(), &mut memo, false).await?;
             } else if idle_us > 0 || self.state != FeedState::of(&self.live) {
                 let (append, to) = (Append { idle_us, ..Append::default() }, self.live.position.clone());
@@ -131,7 +136,10 @@ impl Pipe {
     ) -> Result<(), PipeStop> {
         let (mut intakes, mut bad) = (Vec::new(), Vec::new());
         let mut count = self.live.position.offsets.get(TAKEN).copied().unwrap_or(0);
-        for FileOutcome { file, outcome, taken, .. } in taken {
+        for FileOutcome { file, outcome, taken, is_successor, .. } in taken {
+            if is_successor {
+                memo.retire(hash(&file.file.name));
+            }
             count += u64::from(memo.insert(&file, taken));
             let name = file.file.name;
             match outcome {

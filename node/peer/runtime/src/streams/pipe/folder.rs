@@ -7,7 +7,7 @@ use shoal_types::{Error, Live, ObjectName, Result, is_remote_url};
 
 use crate::streams::Streams;
 
-/// The most files in a folder. Each takes up to 48 bytes of the memo.
+/// The most files in a folder. Each takes up to 72 bytes of the memo.
 const FILES_MAX: usize = 100_000;
 
 /// Programs write under such a name, and rename the file when it is whole.

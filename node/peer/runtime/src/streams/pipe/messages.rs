@@ -14,10 +14,11 @@ impl Pipe {
         let (mut all, mut rows) = (Intake::default(), Vec::new());
         let mut waiting = Vec::from_iter((!records.is_empty()).then_some((0, records)));
         while let Some((first, records)) = waiting.pop() {
-            let intake = self.streams.engine()?.intake_whole(&self.name, &self.live.definition, format, owned(records));
+            let intake = self.streams.engine()?.intake_whole(&self.name, self.live.clone(), format, owned(records));
             match intake.await {
                 Ok(intake) => {
                     all.latest_us = all.latest_us.max(intake.latest_us);
+                    all.fields.add(&intake.fields);
                     all.rejected
                         .extend(intake.rejected.into_iter().map(|it| RejectedRecord { place: first + it.place, ..it }));
                     rows.extend(Some(intake.rows).filter(|rows| rows.count > 0));
@@ -65,7 +66,7 @@ impl Pipe {
             let io = StepContext::new(&self.streams, &self.name, &self.live, &[]);
             let intake =
                 self.streams.engine()?.intake_changes(&self.name, self.live.clone(), format, owned(records), io);
-            let Intake { rows, mut rejected, .. } = match intake.await {
+            let Intake { rows, mut rejected, fields, .. } = match intake.await {
                 Err(Error::BadData { .. }) if records.len() > 1 => {
                     let (earlier, later) = records.split_at(records.len() / 2);
                     waiting.extend([(first + earlier.len() as u64, later), (first, earlier)]);
@@ -82,7 +83,10 @@ impl Pipe {
                     waiting.push((first + last + 1, &records[last as usize + 1..]));
                     truncates = true;
                 }
-                None => all.rows = rows,
+                None => {
+                    all.rows = rows;
+                    all.fields.add(&fields);
+                }
             }
             all.rejected.extend(rejected.into_iter().map(|it| RejectedRecord { place: first + it.place, ..it }));
         }

@@ -15,8 +15,9 @@ use shoal_arrow::wall_clock;
 use shoal_exec::operators::{plain_batches, plain_schema};
 use shoal_ports::{Envelope, Intake, Record, Records, Rows};
 use shoal_sql::APPEND_COLUMN;
-use shoal_tables::intake::{Horizon, IntakeRows, IntakeTarget};
-use shoal_types::{Error, Format, LiveDefinition, Result, Segment};
+use shoal_stream::FeedState;
+use shoal_tables::intake::{Horizon, IntakeRows, IntakeTarget, UnknownFields};
+use shoal_types::{Error, FieldUsage, Format, Live, LiveDefinition, Result, Segment};
 
 use super::column_history::altered_columns;
 use super::facts::{LiveFacts, logged_columns};
@@ -82,55 +83,77 @@ impl RowsWriter {
     }
 }
 
-/// Turns records into rows of a source.
+/// Turns records that a client has sent into rows of a source.
 pub(crate) fn intake(name: &str, source: &LiveDefinition, records: &Records) -> Result<Intake> {
-    take_in(name, source, |target| target.take_in(records))
+    let target = intake_target(name, source, LiveFacts::of(source)?)?;
+    encode_intake(source, &target, target.take_in(records)?, FieldUsage::default())
 }
 
-/// The same for a file, whose partition folders may have values.
-pub(crate) fn intake_file(name: &str, source: &LiveDefinition, path: String, records: &Records) -> Result<Intake> {
-    take_in(name, source, |target| IntakeTarget { path, ..target.clone() }.take_in(records))
+/// The same for a connector's file, whose partition folders may have values.
+pub(crate) fn intake_file(name: &str, source: &Live, path: &str, records: &Records) -> Result<Intake> {
+    take_in(name, source, |target| IntakeTarget { path: path.into(), ..target.clone() }.take_in(records))
 }
 
 /// The same for the messages of a broker.
 pub(crate) fn intake_whole(
     name: &str,
-    source: &LiveDefinition,
+    source: &Live,
     format: Format,
     messages: &[(Record, Envelope)],
 ) -> Result<Intake> {
     take_in(name, source, |target| target.take_messages(format, messages))
 }
 
+/// Takes in the records of a connector. It may call `read` twice, and uses the last result.
 pub(crate) fn take_in(
     name: &str,
-    source: &LiveDefinition,
-    read: impl FnOnce(&IntakeTarget) -> Result<IntakeRows>,
+    source: &Live,
+    mut read: impl FnMut(&IntakeTarget<'_>) -> Result<IntakeRows>,
 ) -> Result<Intake> {
-    let (schema, facts) = (plain_schema(&logged_columns(source)?, true), LiveFacts::of(source)?);
+    let facts = LiveFacts::of(&source.definition)?;
+    let counts_unknown = !facts.ignores_unknown && !facts.has_chosen_unknown;
+    let target = intake_target(name, &source.definition, facts)?;
+    let (rows, fields) = match counts_unknown {
+        true => target.count_fields(&FeedState::of(source).fields(source), read)?,
+        false => (read(&target)?, FieldUsage::default()),
+    };
+    encode_intake(&source.definition, &target, rows, fields)
+}
+
+pub(crate) fn decompress(name: &str, source: &LiveDefinition, file: &bytes::Bytes) -> Result<bytes::Bytes> {
+    intake_target(name, source, LiveFacts::default())?.unpacked(file)
+}
+
+fn intake_target(name: &str, source: &LiveDefinition, facts: LiveFacts) -> Result<IntakeTarget<'static>> {
     let horizon = source.watermark.as_ref().zip(facts.max_ahead_us).map(|(rule, ahead_us)| Horizon {
         column: rule.column.clone(),
         time_us: wall_clock::now_us().saturating_add(ahead_us),
     });
-    let (mut writer, mut latest_us) = (RowsWriter::new(&schema)?, None);
-    let key = source.primary_key().unwrap_or_default().iter().map(|place| place + 1).collect();
-    let target = IntakeTarget {
+    Ok(IntakeTarget {
         path: String::new(),
         name: name.to_owned(),
-        schema,
-        key,
-        ignores_unknown: facts.ignores_unknown,
+        schema: plain_schema(&logged_columns(source)?, true),
+        key: source.primary_key().unwrap_or_default().iter().map(|place| place + 1).collect(),
+        unknown_fields: if facts.ignores_unknown { UnknownFields::Ignore } else { UnknownFields::Refuse },
         horizon,
         rules: facts.records,
-    };
-    let IntakeRows { batches, rejected } = read(&target)?;
+    })
+}
+
+fn encode_intake(
+    source: &LiveDefinition,
+    target: &IntakeTarget<'_>,
+    IntakeRows { batches, rejected }: IntakeRows,
+    fields: FieldUsage,
+) -> Result<Intake> {
+    let (mut writer, mut latest_us) = (RowsWriter::new(&target.schema)?, None);
     for batch in batches {
         if let Some(times) = source.watermark.as_ref().and_then(|rule| batch.column_by_name(&rule.column)) {
             latest_us = latest_us.max(latest(times).map_err(failed)?);
         }
         writer.push(batch)?;
     }
-    Ok(Intake { rows: writer.finish()?, latest_us, rejected })
+    Ok(Intake { rows: writer.finish()?, latest_us, rejected, fields })
 }
 
 /// The greatest of some timestamps, rounded down to µs.

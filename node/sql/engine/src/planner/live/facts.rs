@@ -22,6 +22,8 @@ use crate::front_end::{QueryDerivation, SqlQuery};
 pub(crate) struct LiveFacts {
     /// Whether a source leaves out the fields that none of its columns has.
     pub ignores_unknown: bool,
+    /// Whether the option `unknown_fields` says so. Otherwise a connector counts such fields, and takes their records.
+    pub has_chosen_unknown: bool,
     pub records: RecordRules,
     #[serde(skip_serializing_if = "ColumnHistory::is_empty")]
     pub history: ColumnHistory,

@@ -44,12 +44,11 @@ pub(super) async fn define(
     }
     if let Some(key) = live.definition.primary_key() {
         sink.set_primary_key(&key);
-        refuse_earlier_rows(request, sink).await?;
     }
-    Ok(())
+    refuse_earlier_rows(request, sink).await
 }
 
-/// A new sink knows of no row that was deleted before it, and would leave such rows in its table.
+/// A new sink does not know what an earlier one wrote. It would add those rows again, or leave deleted ones.
 async fn refuse_earlier_rows(request: &StatementRequest<'_>, sink: &mut LiveDefinition) -> Result<()> {
     if !sink.connector().is_some_and(|connector| connector.eq_ignore_ascii_case("delta")) {
         return Ok(());
@@ -65,11 +64,12 @@ async fn refuse_earlier_rows(request: &StatementRequest<'_>, sink: &mut LiveDefi
         return Ok(());
     }
     let name = TableName::of_folder(folder);
+    let danger = match sink.has_primary_key() {
+        true => "would never remove those that its input no longer has",
+        false => "starts at the oldest row of its input, so the table could get rows twice",
+    };
     Err(Error::invalid(
-        format!("the table {name} has rows, and a new sink would never remove those that its input no longer has"),
-        format!(
-            "empty it with DELETE FROM {}, or add keep_rows = 'true' if rows with other keys are to stay",
-            name.as_sql()
-        ),
+        format!("the table {name} has rows, and a new sink {danger}"),
+        format!("empty it with DELETE FROM {}, or add keep_rows = 'true' if its rows are to stay", name.as_sql()),
     ))
 }

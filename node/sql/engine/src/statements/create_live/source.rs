@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use arrow::datatypes::{DataType, Field, Schema};
 use shoal_arrow::type_names::sql_type_name;
 use shoal_sql::{DeclaredColumns, QueryPart, duration_us, quoted_text};
-use shoal_tables::intake::{MessageContent, can_take};
+use shoal_tables::intake::{MessageContent, RecordRules, can_take};
 use shoal_types::{Error, LiveDefinition, LiveKind, Result, WatermarkRule};
 
 use super::records::{add_metadata, choose, take_rules};
@@ -32,11 +32,9 @@ pub(super) async fn define(
         return Err(Error::invalid("a source has no option primary_key", "write PRIMARY KEY (a, b) among its columns"));
     }
     source.retention_ms = retention(&mut options)?;
-    source.idle_ms = milliseconds(&mut options, "idle")?.unwrap_or(LiveDefinition::IDLE_UNSET);
-    let mut records = take_rules(&mut options, !primary_key.is_empty())?;
-    // Schemas and tables get fields without asking their readers.
-    let ignores_unknown = choose(&mut options, "unknown_fields", &[("refuse", false), ("ignore", true)])?
-        .unwrap_or(records.content != MessageContent::Text);
+    let records = take_rules(&mut options, !primary_key.is_empty())?;
+    let mut facts = LiveFacts { ignores_unknown: has_schemas(&records), records, ..LiveFacts::default() };
+    take_changeable_options(&mut options, source, &mut facts)?;
     let max_ahead_us = max_ahead(&mut options, watermark.is_some())?;
     if !options.contains_key("connector") {
         refuse_others(
@@ -63,10 +61,34 @@ pub(super) async fn define(
         let places = primary_key.iter().map(|name| request.column(&declared, name)).collect::<Result<Vec<_>>>()?;
         set_primary_key(source, &mut fields, &places)?;
     }
-    add_metadata(source, &mut records, &fields, metadata)?;
+    add_metadata(source, &mut facts.records, &fields, metadata)?;
     set_columns(source, &Schema::new(fields))?;
     let time_columns = source.watermark.iter().map(|rule| rule.column.clone()).collect();
-    LiveFacts { ignores_unknown, records, max_ahead_us, time_columns, ..LiveFacts::default() }.write_into(source)
+    LiveFacts { max_ahead_us, time_columns, ..facts }.write_into(source)
+}
+
+/// Applies and removes the options that `ALTER SOURCE` can change. The value `DEFAULT` unsets one.
+pub(super) fn take_changeable_options(
+    options: &mut Options,
+    source: &mut LiveDefinition,
+    facts: &mut LiveFacts,
+) -> Result<()> {
+    if options.get("idle").is_some_and(|value| value.eq_ignore_ascii_case("default")) {
+        options.remove("idle");
+        source.idle_ms = LiveDefinition::IDLE_UNSET;
+    }
+    source.idle_ms = milliseconds(options, "idle")?.unwrap_or(source.idle_ms);
+    let choices = [("refuse", Some(false)), ("ignore", Some(true)), ("default", None)];
+    if let Some(ignores) = choose(options, "unknown_fields", &choices)? {
+        facts.has_chosen_unknown = ignores.is_some();
+        facts.ignores_unknown = ignores.unwrap_or(has_schemas(&facts.records));
+    }
+    Ok(())
+}
+
+/// Schemas and tables get fields without asking their readers, so a source declares only those that it wants.
+fn has_schemas(records: &RecordRules) -> bool {
+    records.content != MessageContent::Text
 }
 
 pub(super) async fn declared_fields(request: &StatementRequest<'_>, columns: &DeclaredColumns) -> Result<Vec<Field>> {

@@ -33,7 +33,10 @@ pub(crate) async fn intake_changes(
     io: &dyn StepIo,
 ) -> Result<Intake> {
     let mut partial = Vec::new();
-    let mut intake = take_in(name, &source.definition, |target| target.take_changes(format, messages, &mut partial))?;
+    let mut intake = take_in(name, source, |target| {
+        partial.clear();
+        target.take_changes(format, messages, &mut partial)
+    })?;
     if partial.is_empty() {
         return Ok(intake);
     }

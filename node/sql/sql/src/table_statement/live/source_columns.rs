@@ -19,8 +19,8 @@ const USAGE: &str = "for example: CREATE SOURCE live.bids (price BIGINT, at TIME
 const RULES: &str = "the column of a source can have NOT NULL, PRIMARY KEY and METADATA FROM";
 const COMPUTED: &str = "compute it in a view; a TIMESTAMP takes numbers since 1970, and _at is the time of arrival";
 
-/// ALTER SOURCE. It adds `columns`, unless it has a `change`.
-#[derive(Debug, Clone, PartialEq)]
+/// ALTER SOURCE. It adds `columns`, unless it has a `change` or `options`.
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct AlterSource {
     pub if_exists: bool,
     pub columns: DeclaredColumns,
@@ -29,6 +29,8 @@ pub struct AlterSource {
     /// The columns with METADATA, each with what it is FROM.
     pub metadata: BTreeMap<String, String>,
     pub change: Option<SourceColumnChange>,
+    /// The options after SET.
+    pub options: Option<BTreeMap<String, String>>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -89,9 +91,13 @@ impl StatementParser {
     }
 
     pub(in crate::table_statement) fn alter_source(&mut self) -> ParseResult<(TableName, TableAction)> {
-        const CHANGES: &str = "ALTER SOURCE can ADD columns, or DROP, RENAME or ALTER the TYPE of one";
+        const CHANGES: &str = "ALTER SOURCE can ADD columns, DROP, RENAME or ALTER the TYPE of one, or SET options";
         const ANEW: &str = "shoal mv renames a source; for all else create another";
         let (if_exists, name) = (self.take("IF EXISTS"), self.next_name()?);
+        if self.take("SET") {
+            let alter = AlterSource { if_exists, options: Some(self.option_list()?), ..AlterSource::default() };
+            return Ok((name, TableAction::AlterSource(Box::new(alter))));
+        }
         let (mut source, mut may_exist) = (SourceColumns::default(), Vec::new());
         let change = self.source_change(&mut source.columns)?;
         if change.is_some() && self.inner.peek_token() == Token::Comma {
@@ -109,7 +115,8 @@ impl StatementParser {
         if !primary_key.is_empty() || columns.is_nullable.contains(&false) {
             return refuse("an added column is NULL in the rows before it", "leave out NOT NULL and PRIMARY KEY");
         }
-        Ok((name, TableAction::AlterSource(Box::new(AlterSource { if_exists, columns, may_exist, metadata, change }))))
+        let alter = AlterSource { if_exists, columns, may_exist, metadata, change, options: None };
+        Ok((name, TableAction::AlterSource(Box::new(alter))))
     }
 
     fn source_change(&mut self, types: &mut DeclaredColumns) -> ParseResult<Option<SourceColumnChange>> {

@@ -6,13 +6,17 @@ use shoal_types::{Error, JobPlan, LiveDefinition, LiveKind, Result};
 
 use super::change_column::change_column;
 use super::records::add_metadata;
-use super::source::declared_fields;
+use super::source::{declared_fields, take_changeable_options};
+use super::{Options, refuse_others};
 use crate::catalog::CatalogEntry;
 use crate::planner::live::{LiveFacts, columns_of, set_columns};
 use crate::session::values::lossless::find_column;
 use crate::statements::request::StatementRequest;
 
-pub(in crate::statements) async fn add_columns(request: &StatementRequest<'_>, alter: &AlterSource) -> Result<JobPlan> {
+pub(in crate::statements) async fn alter_source(
+    request: &StatementRequest<'_>,
+    alter: &AlterSource,
+) -> Result<JobPlan> {
     let (name, store) = (request.name, request.catalog.live_store()?);
     if alter.if_exists && request.catalog.entry(&name.folder).await?.is_none() {
         return request.summary(None);
@@ -29,19 +33,34 @@ pub(in crate::statements) async fn add_columns(request: &StatementRequest<'_>, a
         false => declared_fields(request, &alter.columns).await?,
     };
     loop {
-        let altered = match &alter.change {
-            Some(change) => change_column(request, change, declared.first(), &source).await?,
-            None => widen(request, alter, &declared, &source.definition)?,
+        let altered = match (&alter.change, &alter.options) {
+            (Some(change), _) => change_column(request, change, declared.first(), &source).await?,
+            (None, Some(options)) => set_options(request, options.clone(), &source.definition)?,
+            (None, None) => widen(request, alter, &declared, &source.definition)?,
         };
-        let Some(wider) = altered else { break };
-        if store.add_columns(&name.folder, source, wider).await? {
+        let Some(altered) = altered else { break };
+        if store.alter_source(&name.folder, source, altered).await? {
             break;
         }
-        // Another statement has changed its columns meanwhile.
+        // Another statement has changed it meanwhile.
         let found = store.find(&name.folder).await?.filter(|found| found.definition.kind == LiveKind::Source);
         source = found.ok_or_else(|| Error::not_found(format!("the source {name} was dropped"), ""))?;
     }
     request.summary(None)
+}
+
+/// Returns `None` if the source has these options already.
+fn set_options(
+    request: &StatementRequest<'_>,
+    mut options: Options,
+    source: &LiveDefinition,
+) -> Result<Option<LiveDefinition>> {
+    let statement = request.text.trim().trim_end_matches(';').into();
+    let (mut altered, mut facts) = (LiveDefinition { statement, ..source.clone() }, LiveFacts::of(source)?);
+    take_changeable_options(&mut options, &mut altered, &mut facts)?;
+    refuse_others(&options, "ALTER SOURCE … SET", "idle and unknown_fields")?;
+    facts.write_into(&mut altered)?;
+    Ok((!altered.has_same_rules(source)).then_some(altered))
 }
 
 /// Returns `None` if there is nothing to add.
