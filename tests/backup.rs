@@ -1,5 +1,6 @@
 //! A mesh comes back from a backup. The commands are those of the manual.
 
+mod equivalence;
 mod prune;
 mod restore;
 

@@ -19,6 +19,7 @@ import pytest
 
 import shoal
 from shoal._named_actors.class_attributes import changed_attribute, snapshot_attributes
+from shoal._named_actors.handle import address_of
 from shoal._transport.process import command
 
 from .conftest import wait
@@ -74,8 +75,8 @@ class Till:
 
 
 def newer_handle(mesh, name):
-    with pytest.warns(UserWarning, match="replace_code"):
-        return mesh.named_actor(ledger_class(2), name)
+    """Opening the actor with the newer class would give it that code."""
+    return shoal.NamedActor(address_of(ledger_class(2), name), mesh._post_office().post)
 
 
 def listed(mesh, name):
@@ -139,7 +140,7 @@ def test_a_stored_handle_reaches_new_methods_once_its_holder_has_new_code(worker
     wait("the refund", lambda: result(ledger.read()) == [2])
 
 
-def test_replacing_code_names_the_classes_that_keep_their_methods(workers, prefix):
+def test_a_class_that_a_program_cannot_find_is_replaced_once_the_code_names_it(workers, prefix):
     def classes(tax):
         class Line:
             def gross(self):
@@ -158,8 +159,6 @@ def test_replacing_code_names_the_classes_that_keep_their_methods(workers, prefi
     bill = workers.named_actor(bill_class, f"{prefix}bill")
     result(bill.set(line_class()))
     bill_class, line_class = classes(20)
-    with pytest.warns(UserWarning, match=r"keeps = \(Line,\)"):
-        workers.named_actor(bill_class, f"{prefix}bill", replace_code=True)
     bill_class.keeps = (line_class,)
     assert result(workers.named_actor(bill_class, f"{prefix}bill", replace_code=True).total()) == 120
 
@@ -168,6 +167,88 @@ def test_replacing_code_names_the_classes_that_keep_their_methods(workers, prefi
         workers.replace_actor_code(bill_class, prefix)
     with pytest.raises(shoal.Error, match="names no bucket"):
         workers.replace_actor_code(bill_class, "shop")
+
+
+SHOP = """
+import sys, shoal
+
+class Line:
+    def gross(self):
+        return 100 + {tax}
+
+class Cart:
+    def __init__(self):
+        self.lines = []
+
+    def add(self, line):
+        self.lines.append(line)
+
+    def total(self):
+        return sum(line.gross() for line in self.lines) - {rebate}
+
+cart = shoal.connect(sys.argv[1], python=sys.executable).named_actor(Cart, sys.argv[2])
+if sys.argv[3:]:
+    cart.add(Line())
+print(cart.total().result())
+"""
+
+
+def test_an_edit_or_a_revert_reaches_the_actor_and_an_old_script_does_not(peers, prefix, tmp_path):
+    def write(folder, tax, rebate):
+        (tmp_path / folder).mkdir(exist_ok=True)
+        (tmp_path / folder / "shop.py").write_text(SHOP.format(tax=tax, rebate=rebate))
+
+    def run(folder, *args):
+        words = [sys.executable, "shop.py", peers.gateways[0], f"{prefix}cart", *args]
+        return int(subprocess.check_output(words, cwd=tmp_path / folder))
+
+    write("old", 10, 0)
+    assert run("old", "add") == 110
+    write("new", 20, 0)
+    assert (run("new"), run("old")) == (120, 120)
+    write("new", 20, 5)
+    assert (run("new"), run("old", "add")) == (115, 235)
+    write("new", 10, 0)
+    assert run("new") == 220
+
+
+def test_a_lone_call_that_is_overdue_runs_once(workers, prefix, tmp_path):
+    class Payment:
+        def charge(self, log):
+            with open(log, "a") as file:
+                print("charged", file=file)
+            time.sleep(600)
+
+    payment = workers.named_actor(Payment, f"{prefix}payment", timeout=3)
+    with pytest.raises(shoal.Error, match="has not ended within"):
+        result(payment.charge(str(tmp_path / "log")))
+    assert (tmp_path / "log").read_text() == "charged\n"
+
+
+def test_a_full_dead_letter_queue_holds_messages_at_their_sender(workers, peers, prefix):
+    class Books:
+        is_open, booked = False, 0
+
+        def book(self, receipt):
+            if not self.is_open:
+                raise ValueError("the books are closed")
+            self.booked += 1
+
+        def open(self):
+            self.is_open = True
+
+        def count(self):
+            return self.booked
+
+    books, till = workers.named_actor(Books, f"{prefix}books"), workers.named_actor(Till, f"{prefix}till")
+    result(till.send(books, *[("book", bytes([at]) * 400_000) for at in range(5)]))
+    wait("the refusal", lambda: "is full" in (listed(workers, f"{prefix}till").failure or ""))
+    assert (listed(workers, f"{prefix}books").dead_letters, listed(workers, f"{prefix}till").unsent) == (3, 2)
+    health = subprocess.run([command(), "health", "--json", "--peer", peers.gateways[0]], capture_output=True, check=False)
+    assert f"{prefix}books" in json.loads(health.stdout)["full_dead_letter_queues"]
+    result(books.open())
+    workers.retry_dead_letters(f"{prefix}books")
+    wait("all bookings", lambda: result(books.count()) == 5)
 
 
 def test_a_timeout_applies_to_each_call_and_not_to_their_turn(workers, prefix, tmp_path):

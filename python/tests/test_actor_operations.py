@@ -223,6 +223,8 @@ def test_a_restored_script_is_not_run_again(tmp_path):
 
     with lone_peer(tmp_path / "new") as peer:
         peer.run("restore", saved)
+        assert [its.is_paused for its in connect(peer).named_actors("shop/")] == [True]
+        peer.run("actor", "resume", "shop/")
         importer = connect(peer).named_actor(Importer, "shop/x")
         assert wait("the outcome", lambda: result(importer.read())) == ["unknown_outcome"]
         assert connect(peer).sql("FROM shop.runs").rows() == []
@@ -235,6 +237,23 @@ while not os.path.exists(path):
     time.sleep(0.05)
 return 1
 $$"""
+
+
+def test_a_write_that_runs_during_a_backup_is_made_once_when_it_is_repeated(tmp_path):
+    saved, gate = str(tmp_path / "saved"), tmp_path / "gate"
+    load = "--request-id", "load", f"INSERT INTO shop.runs SELECT shop.gate('{gate}')"
+    with lone_peer(tmp_path / "old") as peer:
+        peer.run("sql", "CREATE TABLE shop.runs (id INT)")
+        peer.run("sql", SLOW_FUNCTION)
+        peer.run("sql", "--detach", *load)
+        wait("the write", (tmp_path / "gate.reached").exists)
+        peer.run("backup", saved)
+    gate.touch()
+    with lone_peer(tmp_path / "new") as peer:
+        peer.run("restore", saved)
+        for _ in range(2):
+            peer.run("sql", *load)
+            assert connect(peer).sql("FROM shop.runs").rows() == [(1,)]
 
 
 class Writer(Importer):

@@ -139,7 +139,7 @@ def test_an_alarm_rings_once_and_a_later_one_replaces_it(workers, name):
     assert result(cart.read()) == ["rung"]
 
 
-def test_code_is_replaced_only_on_request_and_keeps_the_state(workers, name):
+def test_new_code_keeps_the_state_and_old_code_returns_only_on_request(workers, name):
     def version(factor):
         class Meter:
             count = 0
@@ -151,9 +151,11 @@ def test_code_is_replaced_only_on_request_and_keeps_the_state(workers, name):
         return Meter
 
     assert result(workers.named_actor(version(1), name).add()) == 1
-    with pytest.warns(UserWarning, match="replace_code"):
-        assert result(workers.named_actor(version(10), name).add()) == 2
-    assert result(workers.named_actor(version(10), name, replace_code=True).add()) == 20
+    assert result(workers.named_actor(version(10), name).add()) == 10
+    assert result(workers.named_actor(version(1), name).add()) == 10
+    with pytest.warns(UserWarning, match="keep the options"):
+        workers.named_actor(version(10), name, timeout=7)
+    assert result(workers.named_actor(version(1), name, replace_code=True).add()) == 2
     with pytest.raises(shoal.Error, match="is a Python Meter, not a Python Cart"):
         workers.named_actor(Cart, name)
 
@@ -275,7 +277,7 @@ class Till:
     def digest(numbers, before=""):
         variables = {"__name__": "__main__"}
         exec(before + text.format(*numbers), variables)  # noqa: S102
-        return digests_of([variables["Till"]], None)
+        return digests_of([variables["Till"]])
 
     assert digest([1] * 6) == digest([1] * 6, "\n\n") != digest([1 + (at == changed) for at in range(6)])
 
@@ -285,7 +287,7 @@ def test_the_digest_covers_other_constants(constant):
     def digest(number):
         variables = {"__name__": "__main__"}
         exec(f"import pathlib, re\nRULE = {constant.format(number)}\nclass Till: rule = lambda _: RULE", variables)  # noqa: S102
-        return digests_of([variables["Till"]], None)
+        return digests_of([variables["Till"]])
 
     assert digest(1) == digest(1) != digest(2)
 

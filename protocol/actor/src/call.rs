@@ -18,7 +18,7 @@ pub type Replies = Vec<Result<Bytes>>;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     pub bytes: Bytes,
-    /// Describes the types that wrote a Rust state. It is empty in Python, and for states of release 0.5.0.
+    /// Describes the types that wrote a Rust state, or lists the classes that a Python state carries. It may be empty.
     pub layout: Bytes,
 }
 

@@ -35,7 +35,7 @@ pub struct ActorProgram {
     pub needs: ProgramNeeds,
     /// How long a call may take.
     pub timeout_ms: u64,
-    /// By this a client tells whether it has the same code.
+    /// A digest of each of its classes, separated by spaces. The actor's own class comes first.
     pub digest: String,
 }
 

@@ -8,17 +8,17 @@ use shoal_types::ObjectName;
 use crate::head::FAILURE_CHARS_MAX;
 use crate::{Input, Letter};
 
-/// The queue evicts its oldest entries beyond these bounds.
+/// The queue is full at these bounds. It evicts nothing, so the turn that fills it may pass them.
 const ENTRIES_MAX: usize = 1_000;
 const BYTES_MAX: usize = 1 << 20;
 
-/// A larger message is listed but not kept, so that it does not evict all others.
-const MESSAGE_BYTES_MAX: usize = BYTES_MAX / 4;
+/// At this multiple of the bounds, the queue also blocks the senders that have no entry in it.
+const OVERFULL_TIMES: usize = 4;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadLetters {
     pub entries: VecDeque<DeadLetter>,
-    /// The number of entries that were evicted since the queue was last empty.
+    /// The number of entries that release 0.6.0 evicted since the queue was last empty.
     pub evicted: u64,
 }
 
@@ -31,7 +31,7 @@ pub struct DeadLetter {
     pub reason: String,
     /// Whether the failed call has changed the receiver, if that is known.
     pub has_changed_state: Option<bool>,
-    /// `None` if it was too large to keep.
+    /// `None` if release 0.6.0 did not keep it because of its size.
     pub message: Option<FailedMessage>,
 }
 
@@ -51,17 +51,25 @@ pub enum DeadLetterAction {
 }
 
 impl DeadLetters {
+    pub fn is_full(&self) -> bool {
+        self.has_reached(1)
+    }
+
+    /// Whether the messages of an actor must wait, because the queue has no room if they fail.
+    ///
+    /// A message cannot be taken back once it has run, so a full queue blocks each sender after its first failure.
+    pub fn blocks(&self, sender: &ObjectName) -> bool {
+        self.is_full() && (self.entries.iter().any(|letter| letter.from == *sender) || self.has_reached(OVERFULL_TIMES))
+    }
+
+    fn has_reached(&self, times: usize) -> bool {
+        self.entries.len() >= times * ENTRIES_MAX
+            || self.entries.iter().map(DeadLetter::bytes).sum::<usize>() >= times * BYTES_MAX
+    }
+
     pub(crate) fn push(&mut self, mut letter: DeadLetter) {
         letter.reason = letter.reason.chars().take(FAILURE_CHARS_MAX).collect();
-        letter.message.take_if(|message| message.bytes() > MESSAGE_BYTES_MAX);
         self.entries.push_back(letter);
-        let mut bytes: usize = self.entries.iter().map(DeadLetter::bytes).sum();
-        while (bytes > BYTES_MAX || self.entries.len() > ENTRIES_MAX)
-            && let Some(oldest) = self.entries.pop_front()
-        {
-            bytes -= oldest.bytes();
-            self.evicted += 1;
-        }
     }
 
     pub(crate) fn find(&self, id: u64) -> Option<&DeadLetter> {

@@ -8,8 +8,8 @@ use shoal_stored::{Kind, Stored};
 use shoal_types::{Caller, ObjectName};
 
 use crate::{
-    ActorClass, ActorCode, ArchiveRef, CallerId, DeadLetters, Delivery, Letter, PendingJob, Replies, Schedule,
-    SenderId, State,
+    ActorClass, ActorCode, ArchiveRef, CallerId, CodeHistory, DeadLetters, Delivery, Letter, PendingJob, Replies,
+    Schedule, SenderId, State,
 };
 
 /// A removed actor keeps its record for as long as clients repeat their calls.
@@ -57,7 +57,7 @@ pub struct Head {
     pub marker: Option<Marker>,
     /// The last failure of a letter or an alarm, which has no caller to hear of it.
     pub failure: Option<String>,
-    /// Describes the types that wrote a Rust state.
+    /// See [`State::layout`].
     pub(crate) state_layout: Bytes,
     /// Where the records of earlier callers are, oldest first.
     pub archives: Vec<ArchiveRef>,
@@ -72,6 +72,8 @@ pub struct Head {
     pub(crate) letter_owners: BTreeMap<u64, Caller>,
     /// When the actor has removed itself. The head then only sends what is left, and recognizes repeated calls.
     pub removed_ms: Option<u64>,
+    #[serde(default)]
+    pub code_history: CodeHistory,
 }
 
 impl Stored for Head {
@@ -133,6 +135,7 @@ impl Head {
             dead_letters: DeadLetters::default(),
             letter_owners: BTreeMap::new(),
             removed_ms: None,
+            code_history: CodeHistory::default(),
         }
     }
 

@@ -8,6 +8,7 @@
 
 mod call;
 mod class;
+mod code_history;
 mod dead_letters;
 mod head;
 mod holds;
@@ -23,6 +24,7 @@ pub use call::{
     UnreadableLetter,
 };
 pub use class::{ActorClass, ActorCode, ActorProgram, Creation, check_name};
+pub use code_history::CodeHistory;
 pub use dead_letters::{DeadLetter, DeadLetterAction, DeadLetters, FailedMessage};
 pub use head::{Alarm, Head, Marker, QueuedLetter};
 pub use holds::{Activity, Hold, HoldChange, HoldKind, Holds};

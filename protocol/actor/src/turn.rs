@@ -14,8 +14,8 @@ pub use self::budget::Budget;
 use self::budget::REPLY_BYTES_MAX;
 pub use self::progress::{Progress, RUN_REPLY_BYTES, RUN_SLICE};
 use crate::{
-    ActorClass, Alarm, Batch, Call, CallerId, DeadLetter, DeadLetterAction, Delivery, FailedMessage, Head, Input,
-    JobEnd, QueuedLetter, Replies, SenderId, UnreadableLetter,
+    ActorClass, ActorCode, Alarm, Batch, Call, CallerId, CodeHistory, DeadLetter, DeadLetterAction, Delivery,
+    FailedMessage, Head, Input, JobEnd, QueuedLetter, Replies, SenderId, UnreadableLetter,
 };
 
 /// With so many callers in the head, further ones wait.
@@ -127,12 +127,21 @@ impl Turn {
         };
         // A marker names the class, which may be another now.
         (self.next.marker, self.next.failure) = (None, None);
+        self.next.code_history = CodeHistory::default();
         self.push(id, Input::Construct(arguments), owner.clone(), Origin::Client);
     }
 
     pub fn replace_class(&mut self, class: ActorClass) {
         self.must_write |= self.next.class != class;
         self.next.class = class;
+    }
+
+    /// Like [`Self::replace_class`], and remembers the Python code that is replaced.
+    pub fn replace_edited_class(&mut self, class: ActorClass, edited_ms: u64) {
+        if let (ActorCode::Program(old), ActorCode::Program(new)) = (&self.next.class.code, &class.code) {
+            self.next.code_history.record(old, new, edited_ms, self.now_ms);
+        }
+        self.replace_class(class);
     }
 
     pub fn adopt(&mut self, from: &KeyName, heir: &Caller) {

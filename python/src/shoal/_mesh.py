@@ -158,8 +158,8 @@ class Mesh(Session):
         """The actor ``BUCKET/KEY``, which outlives its peer and this program: ``named_actor(Cart, "shop/7").add(1)``.
 
         If there is none, it is built as ``cls(*args, **kwargs)``. The mesh stores the object after each change, before
-        the result leaves, and each call counts once. An actor keeps its code and options, unless ``replace_code``.
-        A call may take ``timeout`` seconds. The other options are those of :meth:`actor`.
+        the result leaves, and each call counts once. Edited code replaces the actor's. With ``replace_code``, so do older
+        code and the options. A call may take ``timeout`` seconds. The other options are those of :meth:`actor`.
         """
         from ._named_actors.opening import ActorOptions, open_actor
 

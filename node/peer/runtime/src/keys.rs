@@ -35,7 +35,7 @@ const AGE_MAX: Duration = Duration::from_secs(2);
 const READ_GAP: Duration = Duration::from_millis(50);
 
 /// The id of a key that was left behind by a restore. Its work keeps its rights, and nobody can log in with it.
-pub(crate) const LEFT_BEHIND_KEY: KeyId = KeyId::from_bytes([0; 10]);
+pub const LEFT_BEHIND_KEY: KeyId = KeyId::from_bytes([0; 10]);
 
 /// Makes, removes and recognizes keys.
 pub(crate) struct Keys {

@@ -49,7 +49,7 @@ mod tests;
 pub use crate::jobs::retention::history_removal::RemovedJobs;
 pub use actors::error_kind::error_kind;
 pub use actors::named::{
-    ActorAnswer, ActorRequest, ActorRunner, ActorWork, HoldReport, ShippedActorRunner, TurnInput, TurnOutput,
+    ActorAnswer, ActorRequest, ActorRunner, ActorWork, CodeOffer, HoldReport, ShippedActorRunner, TurnInput, TurnOutput,
 };
 pub use actors::named::{DeadLetterList, DeadLetterSummary, NamedActorPage, NamedActorSummary};
 pub use actors::user::{ActorList, ActorSummary};
@@ -62,6 +62,7 @@ pub use jobs::submission::query_source::query_rows_folder;
 pub use jobs::submission::shipping::PackedShipment;
 pub use jobs::worker::shipments::ShipmentHost;
 pub use jobs::worker::waiters::WAITERS_PER_SLOT;
+pub use keys::LEFT_BEHIND_KEY;
 pub use keys::scratch::scratch_folder;
 pub use node::peer::Peer;
 pub use node::peer::jobs::JobListOptions;

@@ -2,7 +2,7 @@ mod extension;
 
 use super::budget::{LETTERS_MAX, STATE_BYTES_MAX};
 use super::*;
-use crate::{ActorCode, AlarmChange, Effects, Letter, Outcome, State};
+use crate::{AlarmChange, Effects, Letter, Outcome, State};
 
 const MINUTE_MS: u64 = 60_000;
 

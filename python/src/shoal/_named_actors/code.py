@@ -59,7 +59,7 @@ if "SHOAL_CACHE" in os.environ:
 add_user_packages()
 from shoal._named_actors.turns import main
 
-main(__loader__.get_data("class.pickle"))
+main(__loader__.get_data("class.pickle"), {carried!r})
 """
 
 
@@ -69,7 +69,7 @@ class Code(NamedTuple):
     pickled: bytes
     main: bytes
     #: The classes of the program that it has.
-    classes: tuple[type, ...]
+    classes: dict[Key, type]
 
     @property
     def id(self) -> str:
@@ -83,13 +83,14 @@ class Code(NamedTuple):
         return archive.getvalue()
 
 
-def pack_class(cls: type, threads: int) -> Code:
-    main = _MAIN.format(version="{}.{}".format(*sys.version_info), threads=threads)
+def pack_class(cls: type, threads: int, carried: tuple[type, ...] = ()) -> Code:
+    """``carried`` are classes in the state that ``cls`` does not name, such as those of arguments."""
+    named = pack_class(cls, threads).classes if carried else None
     while True:
         with own_modules_by_value(), _own_modules_by_value() as by_value:
             packer = _CodePacker()
             try:
-                packed = packer.pack(cls)
+                packed = packer.pack((cls, *carried))
             except Exception as error:
                 if _find_unsendable(packer.modules):
                     continue
@@ -97,7 +98,9 @@ def pack_class(cls: type, threads: int) -> Code:
             bundle = bundle_of(packer.module_names, by_value)
         inputs = tuple(pack(its, f"a variable of '{cls.__name__}'") for its in packed.futures)
         wire = bytes_of(packed.body), tuple(map(bytes_of, packed.buffers)), inputs, bundle and _sources(bundle), None
-        return Code(pickle.dumps(wire, pickle.HIGHEST_PROTOCOL), main.encode(), tuple(packer.classes.values()))
+        keys = [] if named is None else sorted(packer.classes.keys() - named.keys())
+        main = _MAIN.format(version="{}.{}".format(*sys.version_info), threads=threads, carried=keys)
+        return Code(pickle.dumps(wire, pickle.HIGHEST_PROTOCOL), main.encode(), packer.classes)
 
 
 def pack(value: Any, what: str) -> bytes:

@@ -5,8 +5,12 @@ from __future__ import annotations
 import enum
 import functools
 import hashlib
+import os
 import re
+import sys
+import time
 import types
+import weakref
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
@@ -22,14 +26,32 @@ _MODULES_OF_CONSTANTS = ("datetime", "decimal", "fractions", "ipaddress", "pathl
 #: Attributes that tell where a class stands, or that Python adds later.
 _IGNORED = ("__doc__", "__firstlineno__", "__module__", "__slotnames__", "__annotations__", "_value2member_map_")
 
+_edit_times: weakref.WeakKeyDictionary[type, float] = weakref.WeakKeyDictionary()
 
-def digests_of(classes: Iterable[type], options: Any) -> list[str]:
+
+def digests_of(classes: Iterable[type]) -> list[str]:
     """Each covers the own functions, classes and plain constants that a class reaches, wherever they stand."""
-    described = (repr((_describe(its, set(), ()), options)) for its in list(dict.fromkeys(classes))[:CLASSES_MAX])
+    described = (repr(_describe(its, {}, ())) for its in list(dict.fromkeys(classes))[:CLASSES_MAX])
     return [hashlib.sha256(its.encode()).hexdigest()[:12] for its in described]
 
 
-def _describe(value: Any, seen: set[int], names: tuple[str, ...]) -> Any:
+def edit_time(cls: type) -> float:
+    """When the source files that a class reaches were last changed, as of the first time that it is asked.
+
+    A long-running program thus does not pass for new when its files are overwritten. A class without a file, as in a
+    notebook, is as new as that first time.
+    """
+    if cls not in _edit_times:
+        reached: dict[int, Any] = {}
+        _describe(cls, reached, ())
+        modules = {its.__module__ for its in reached.values() if isinstance(its, (type, types.FunctionType))}
+        modules |= {its.__name__ for its in reached.values() if isinstance(its, types.ModuleType)}
+        files = (getattr(sys.modules.get(its), "__file__", None) or "" for its in modules if not is_installed(its))
+        _edit_times[cls] = max((os.path.getmtime(its) if os.path.isfile(its) else time.time() for its in files), default=0)
+    return _edit_times[cls]
+
+
+def _describe(value: Any, seen: dict[int, Any], names: tuple[str, ...]) -> Any:
     """Of a module, only the variables with these names count."""
     kind = type(value)
     if kind in _CONSTANTS or kind.__module__.partition(".")[0] in _MODULES_OF_CONSTANTS:
@@ -38,15 +60,14 @@ def _describe(value: Any, seen: set[int], names: tuple[str, ...]) -> Any:
         return value.pattern, value.flags
     if kind in (set, frozenset):
         # The order of a set differs between runs, so no member may depend on what an earlier one has seen.
-        return sorted(str(_describe(its, set(seen), names)) for its in value)
+        return sorted(str(_describe(its, dict(seen), names)) for its in value)
     if kind is tuple:
         return [_describe(its, seen, names) for its in value]
     if kind is types.CodeType:
         return value.co_code, value.co_names, _describe(value.co_consts, seen, ())
-    if id(value) in seen:
+    if id(value) in seen and kind is not types.ModuleType:
         return None
-    if kind is not types.ModuleType:
-        seen.add(id(value))
+    seen[id(value)] = value
     names = _names_in(value.__code__) if kind is types.FunctionType else names
     return kind.__name__, [_describe(its, seen, names) for its in _parts(value, names)]
 

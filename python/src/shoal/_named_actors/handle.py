@@ -15,8 +15,6 @@ SPECIAL_METHODS = ("__call__", "__contains__", "__delitem__", "__getitem__", "__
 
 #: Among the methods of a handle, it stands for any public one.
 ANY_METHOD = "*"
-#: The call that asks an actor for the classes that its state contains and its code does not.
-LIST_OUTSIDE_CLASSES = "<outside classes>"
 
 
 class Address(NamedTuple):

@@ -132,14 +132,6 @@ class PostOffice:
                 _serving.is_on = was_serving
         return call
 
-    def call_now(self, address: Address, method: str) -> Any:
-        """Calls a method without arguments on this thread, as a caller of its own, so it waits for no other call."""
-        head = {"class": address.class_name}
-        since = self.ask(address.name, dict(head), [])[0]["version"]
-        batch = {**head, "caller": uuid.uuid4().hex, "number": 1, "since": since}
-        answer, replies = self.ask(address.name, batch, [pickle.dumps((method, (), {}))])
-        return self.load_reply(f"{address.class_name}.{method}", answer, 0, replies[0])
-
     def forget(self, name: str) -> None:
         self._versions.pop(name, None)
 

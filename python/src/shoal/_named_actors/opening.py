@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import math
 import pickle
 import shlex
+import time
 import warnings
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -18,10 +20,11 @@ from .._calls.packages import Packages
 from .._calls.terms import Terms
 from .._error import Error
 from .._transport.http import Gateway
-from .code import pack, pack_class
-from .digest import digests_of
-from .handle import LIST_OUTSIDE_CLASSES, Address, NamedActor, address_of
+from .code import Code, pack, pack_class
+from .digest import digests_of, edit_time
+from .handle import Address, NamedActor, address_of
 from .mailbox import PostOffice
+from .pickling import defined_classes
 
 if TYPE_CHECKING:
     from .._mesh import Mesh
@@ -33,11 +36,11 @@ UPLOADS_MAX = 3
 
 
 class ActorOptions(NamedTuple):
-    timeout: float
-    packages: Packages | None
-    gpus: float | None
-    memory: int | None
-    labels: Mapping[str, str] | None
+    timeout: float = 300
+    packages: Packages | None = None
+    gpus: float | None = None
+    memory: int | None = None
+    labels: Mapping[str, str] | None = None
 
 
 def open_actor(
@@ -55,14 +58,12 @@ def open_actor(
     program = _Program(mesh, cls, str(name).partition("/")[0], options)
     arguments = pack((tuple(args), dict(kwargs or {})), f"an argument of '{address.class_name}'")
     office = mesh._post_office()
-    answer, replies = program.offer(address, arguments, replace_code)
+    answer, replies = program.install(address, arguments, replace_code)
     if answer["version"] is None:
         office.load_reply(address.class_name, answer, 0, replies[0])
-    if program.digests[0] not in answer["digest"].split():
-        what = f"actors of {address.class_name} keep the code and options that they were made with, which differ"
+    if answer["has_other_options"] and options != ActorOptions():
+        what = f"actors of {address.class_name} keep the options that they were made with, which differ"
         warnings.warn(f"{what}; to give one these: named_actor(…, replace_code=True)", stacklevel=3)
-    if replace_code:
-        _warn_of_old_classes(address.class_name, _outside_classes(office, address))
     return NamedActor(address, office.post)
 
 
@@ -76,16 +77,12 @@ def replace_code_under(mesh: Mesh, cls: type, prefix: str, options: ActorOptions
     if not names:
         return []
     program = _Program(mesh, cls, bucket, options)
-    outside: set[str] = set()
 
     def replace(name: str) -> bool:
         address = template._replace(name=name)
         # No constructor accepts this, so an actor that was removed in the meantime is not created again.
-        answer, _ = program.offer(address, pickle.dumps(None), True)
-        if answer["version"] is None:
-            return False
-        outside.update(_outside_classes(mesh._post_office(), address))
-        return True
+        answer, _ = program.install(address, pickle.dumps(None), True)
+        return answer["version"] is not None
 
     pool = ThreadPoolExecutor(REPLACED_AT_ONCE)
     try:
@@ -93,12 +90,17 @@ def replace_code_under(mesh: Mesh, cls: type, prefix: str, options: ActorOptions
         failures = [(name, error) for name, its in attempts.items() if (error := its.exception())]
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
-    _warn_of_old_classes(template.class_name, outside)
     if failures:
         name, error = failures[0]
         what = f"{len(failures)} of {len(names)} actors may still have their old code, such as '{name}': {error}"
         raise Error(what, "remove the cause and call replace_actor_code again") from error
     return [name for name, its in attempts.items() if its.result()]
+
+
+class _Edition(NamedTuple):
+    code: Code
+    digests: list[str]
+    edit_time: float
 
 
 class _Program:
@@ -111,7 +113,7 @@ class _Program:
             raise Error(f"timeout is {timeout!r}", "give the seconds that a call may take")
         lock = mesh._lasting_lock(packages, bucket)
         python = "python3" if lock else mesh._python.path
-        settings = {
+        self._settings = {
             "command": f"export PYTHONHASHSEED=0; exec {shlex.quote(python)} actor-code",
             "timeout_ms": math.ceil(timeout * 1000),
             "memory": mesh._python.memory,
@@ -119,16 +121,49 @@ class _Program:
         }
         self._mesh = mesh
         self._bucket = bucket
-        self._code = pack_class(cls, mesh._python.threads)
-        self.digests = digests_of((cls, *self._code.classes), settings)
-        self._view = {"file": self._code.id, "digest": " ".join(self.digests), **settings}
+        self._cls = cls
+        #: By the classes that it has besides those which ``cls`` names.
+        self._editions: dict[tuple[type, ...], _Edition] = {}
+        self._edition(())
 
-    def offer(self, address: Address, arguments: bytes, replace_code: bool) -> tuple[dict[str, Any], list[bytes]]:
-        """Opens an actor, and uploads the code if the bucket lacks it."""
+    def install(self, address: Address, arguments: bytes, replace_code: bool) -> tuple[dict[str, Any], list[bytes]]:
+        """Opens an actor, and offers it this program's code if that differs from its own.
+
+        Each answer lists the classes that the state carries, whose definitions in this program belong to the code.
+        """
+        offered = [self._edition(())] if replace_code else []
+        answer, replies = self._offer(address, arguments, self._edition(()), {"replaces_code": replace_code})
+        while answer["version"] is not None:
+            edition = self._edition(defined_classes(json.loads(answer["layout"] or "[]")))
+            if edition in offered or set(edition.digests) <= set(answer["digest"].split()):
+                break
+            offered.append(edition)
+            how = {"replaces_code" if replace_code else "updates_code": True}
+            answer, replies = self._offer(address, arguments, edition, how)
+        return answer, replies
+
+    def _edition(self, carried: tuple[type, ...]) -> _Edition:
+        if carried not in self._editions:
+            code = pack_class(self._cls, self._mesh._python.threads, carried)
+            classes = (self._cls, *carried, *code.classes.values())
+            edited = max(map(edit_time, (self._cls, *carried)))
+            self._editions[carried] = _Edition(code, digests_of(classes), edited)
+        return self._editions[carried]
+
+    def _offer(
+        self, address: Address, arguments: bytes, edition: _Edition, how: Mapping[str, bool]
+    ) -> tuple[dict[str, Any], list[bytes]]:
+        """Uploads the code if the bucket lacks it."""
+        code = edition.code
+        program = {"file": code.id, "digest": " ".join(edition.digests), **self._settings}
 
         def ask() -> tuple[dict[str, Any], list[bytes]]:
-            head = {"class": address.class_name, "program": self._view, "replaces_code": replace_code}
+            age_ms = max(0, round((time.time() - edition.edit_time) * 1000))
+            head = {"class": address.class_name, "program": program, "code_age_ms": age_ms, **how}
             return self._mesh._post_office().ask(address.name, head, [arguments])
+
+        def upload(peer: Gateway) -> None:
+            peer.ask("PUT", f"actor-code/{quote(self._bucket)}/{code.id}", body=code.archive()).close()
 
         for _ in range(UPLOADS_MAX):
             try:
@@ -136,25 +171,8 @@ class _Program:
             except Error as error:
                 if error.kind != "not_found":
                     raise
-            self._mesh._with_failover(self._upload)
+            self._mesh._with_failover(upload)
         return ask()
-
-    def _upload(self, peer: Gateway) -> None:
-        peer.ask("PUT", f"actor-code/{quote(self._bucket)}/{self._code.id}", body=self._code.archive()).close()
-
-
-def _outside_classes(office: PostOffice, address: Address) -> list[str]:
-    """The answer only serves a warning, so a failure is ignored. Another program may have put older code back."""
-    try:
-        return list(office.call_now(address, LIST_OUTSIDE_CLASSES))
-    except (Error, AttributeError):
-        return []
-
-
-def _warn_of_old_classes(class_name: str, outside: Collection[str]) -> None:
-    if names := ", ".join(sorted(outside)):
-        what = f"objects of {names} in the state keep their old methods, because {class_name} does not name the class"
-        warnings.warn(f"{what}; to replace those too, add this attribute to it: keeps = ({names},)", stacklevel=4)
 
 
 @cache

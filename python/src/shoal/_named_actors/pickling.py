@@ -12,7 +12,7 @@ import pickle
 import sys
 import types
 import weakref
-from collections.abc import Callable, MutableMapping
+from collections.abc import Callable, Iterable, MutableMapping
 from concurrent.futures import Future
 from typing import Any
 
@@ -32,6 +32,8 @@ _SCRIPT = "__main__:"
 
 #: In an actor's process: the classes of its code. No pickle changes them.
 code_classes: dict[Key, type] = {}
+#: Those of them that the actor's class does not name. A state carries them whole, so that code without them reads it.
+_carried: set[Key] = set()
 #: In a program: the classes that it has sent. No pickle changes them either.
 _sent: MutableMapping[Key, type] = weakref.WeakValueDictionary()
 #: Classes that only pickles have brought. Each has the definition that came last.
@@ -42,22 +44,31 @@ _keys: MutableMapping[type, Key] = weakref.WeakKeyDictionary()
 _runs_actors = False
 
 
-def dump(value: Any, *, is_state: bool = False, result_of: Callable[[Future[Any]], Any] | None = None) -> bytes:
-    """A state only names the classes of the actor's code. ``result_of`` gives what a future stands for."""
+def dump(value: Any, *, result_of: Callable[[Future[Any]], Any] | None = None) -> bytes:
+    """``result_of`` gives what a future stands for."""
     if type(value) in ATOMS:
         return pickle.dumps(value, pickle.HIGHEST_PROTOCOL)
     file = io.BytesIO()
-    _Pickler(file, is_state, result_of).dump(value)
+    _Pickler(file, False, result_of).dump(value)
     return file.getvalue()
 
 
-def load_code(load: Callable[[], type]) -> None:
+def dump_state(actor: Any) -> tuple[bytes, list[Key]]:
+    """A state only names the classes of the actor's code. Also returns those that it carries whole."""
+    file = io.BytesIO()
+    pickler = _Pickler(file, True, None)
+    pickler.dump(actor)
+    return file.getvalue(), sorted(pickler.taken)
+
+
+def load_code(load: Callable[[], tuple[type, ...]], carried: Iterable[Key]) -> None:
     """Makes the classes of an actor's code. The class that it was packed for comes last."""
     global _runs_actors
     _runs_actors = True
-    main = load()
+    main = load()[0]
     code_classes.update({key: its for key, its in _brought.items() if its is not main})
     code_classes[key_of(main)] = main
+    _carried.update(carried)
     forget_brought()
 
 
@@ -66,14 +77,10 @@ def forget_brought() -> None:
     _brought.clear()
 
 
-def brought_classes() -> list[str]:
-    """Names the classes that the state contains with their own definitions, because the code lacks them."""
-    return sorted({its.__qualname__.rpartition("<locals>.")[2] for its in _brought.values() if _has_methods(its)})
-
-
-def _has_methods(kind: type) -> bool:
-    kinds = types.FunctionType, property, classmethod, staticmethod
-    return any(name[0] != "_" and isinstance(its, kinds) for name, its in vars(kind).items())
+def defined_classes(keys: Iterable[Key]) -> tuple[type, ...]:
+    """In a program: its present definitions of these classes, where it has any."""
+    found = (_listed_class(module.partition(":")[0], name) for module, name in keys)
+    return tuple(its for its in found if its is not None)
 
 
 def class_named(name: str) -> type | None:
@@ -116,7 +123,7 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         super().__init__(file, pickle.HIGHEST_PROTOCOL)
         self._is_state = is_state
         self._result_of = result_of
-        self._taken: dict[Key, type] = {}
+        self.taken: dict[Key, type] = {}
 
     def reducer_override(self, value: Any) -> Any:
         if sys.platform == "win32":
@@ -136,9 +143,9 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
 
     def _reduce_class(self, value: type) -> Any:
         key = key_of(value)
-        if self._is_state and code_classes.get(key) is value and value in _keys:
+        if self._is_state and code_classes.get(key) is value and value in _keys and key not in _carried:
             return _code_class, (key,)
-        return reduce_class(value, super().reducer_override(value), self._taken)
+        return reduce_class(value, super().reducer_override(value), self.taken)
 
 
 def _itself(value: Any) -> Any:

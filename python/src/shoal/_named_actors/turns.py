@@ -6,6 +6,7 @@ It keeps nothing of an actor, so any such process can run any turn.
 from __future__ import annotations
 
 import io
+import json
 import os
 import pickle
 import sys
@@ -19,10 +20,10 @@ from typing import Any
 from .._worker import classes, scope  # noqa: F401, pickles name their hooks
 from . import context, printing
 from .class_attributes import changed_attribute, snapshot_attributes
-from .handle import LIST_OUTSIDE_CLASSES, loading_post, opening_handles
+from .handle import loading_post, opening_handles
 from .outcome import JobOutcome, decode_outcome
 from .parts import LENGTH, decode_parts, encode_parts
-from .pickling import brought_classes, class_named, code_classes, dump, forget_brought, load_code
+from .pickling import Key, class_named, code_classes, dump, dump_state, forget_brought, load_code
 
 #: So many last letters of what a call prints go back to its caller.
 PRINTED_LETTERS_MAX = 4096
@@ -30,7 +31,7 @@ PRINTED_LETTERS_MAX = 4096
 COMPARED_STATE_BYTES_MAX = 16 << 10
 
 
-def main(code: bytes) -> None:
+def main(code: bytes, carried: list[Key]) -> None:
     # What a method prints must not get among the answers, and it must not read the turns.
     turns, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
@@ -38,7 +39,7 @@ def main(code: bytes) -> None:
     printing.replace_standard_streams()
     loading_post.set(context.send_letter)
     modules = scope.Scope({}).__enter__()
-    load_code(lambda: modules.load(pickle.loads(code)))
+    load_code(lambda: modules.load(pickle.loads(code)), carried)
     while length := turns.read(LENGTH.size):
         answers.write(_run_turn(*decode_parts(turns.read(*LENGTH.unpack(length)))))
         answers.flush()
@@ -108,7 +109,8 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
             f"'{changed}' belongs to the class, which is not stored, so the call has changed nothing\n"
             "set it in __init__; or, if it is a cache, begin its name with an underscore"
         )
-    return encode_parts({"calls": views}, [_dump_state(actor, turn["name"]), *results])
+    state, carried = _checked_state(actor, turn["name"])
+    return encode_parts({"calls": views, "layout": json.dumps(carried) if carried else ""}, [state, *results])
 
 
 def _method_for(actor: Any, kind: str, value: bytes) -> tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]:
@@ -122,7 +124,7 @@ def _method_for(actor: Any, kind: str, value: bytes) -> tuple[Callable[..., Any]
     target, args, kwargs = pickle.loads(value)
     if kind == "function":
         return target, args, kwargs
-    return (brought_classes if target == LIST_OUTSIDE_CLASSES else getattr(actor, target)), args, kwargs
+    return getattr(actor, target), args, kwargs
 
 
 def _raise_failure(outcome: JobOutcome) -> None:
@@ -145,7 +147,7 @@ def _effects_of(call: context.ActorContext) -> tuple[dict[str, Any], list[bytes]
 
 def _snapshot(actor: Any) -> bytes | None:
     try:
-        return dump(actor, is_state=True)
+        return dump_state(actor)[0]
     except Exception:  # noqa: BLE001, the end of the turn reports it
         return None
 
@@ -176,17 +178,17 @@ def _load_state(state: bytes, name: str) -> Any:
         )
 
 
-def _dump_state(actor: Any, name: str) -> bytes:
+def _checked_state(actor: Any, name: str) -> tuple[bytes, list[Key]]:
     """A state that cannot be read again must not be stored."""
     try:
-        state = dump(actor, is_state=True)
+        state, carried = dump_state(actor)
         pickle.loads(state)
     except Exception as error:  # noqa: BLE001, a pickle can raise anything
         sys.exit(
             f"the state of '{name}' cannot be pickled, so the call has changed nothing: {error}\n"
             "keep files, locks and connections out of its attributes, or leave them out in __getstate__"
         )
-    return state
+    return state, carried
 
 
 def _dump_exception(error: BaseException) -> bytes:

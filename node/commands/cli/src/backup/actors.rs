@@ -1,13 +1,16 @@
 //! Reads the heads of named actors in a snapshot. See docs/design/actors.md.
 
+use std::collections::BTreeSet;
+
 use bytes::{Bytes, BytesMut};
 use shoal_actor::Head;
 use shoal_gateway::Client;
 use shoal_runtime::{BackupRecord, SystemRecord};
-use shoal_types::{ChunkId, NameValue, RegisterKey};
+use shoal_types::{Caller, ChunkId, KeyId, NameValue, RegisterKey};
 
 use super::folder::BackupFolder;
 use super::persistently;
+use super::snapshot::SavedKeys;
 use crate::failure::Failure;
 
 /// Returns the name of the actor whose head has this key.
@@ -37,20 +40,37 @@ pub(super) async fn is_same_actor(
     Ok(present.zip(saved).is_some_and(|(present, saved)| present.id == saved.id))
 }
 
-/// Returns the actors whose alarm, unsent messages or jobs belong to a key.
-pub(crate) async fn actors_that_need_keys(
+/// The keys under which the alarms, unsent messages and jobs of saved actors run.
+#[derive(Default)]
+pub(crate) struct ActorKeys {
+    /// The actors with work of a key that was still valid.
+    pub(crate) actors: Vec<String>,
+    pub(crate) revoked: Vec<KeyId>,
+}
+
+pub(crate) async fn find_actor_keys(
     folder: &BackupFolder,
     steps: &[Vec<BackupRecord>],
-) -> Result<Vec<String>, Failure> {
-    let mut names = Vec::new();
+    keys: &SavedKeys,
+) -> Result<ActorKeys, Failure> {
+    let (mut actors, mut revoked) = (Vec::new(), BTreeSet::new());
     for record in steps.iter().flatten() {
         let Some(name) = actor_name(&record.key) else { continue };
         let Some(head) = read_head(record, async |id| folder.read_chunk(id).await).await? else { continue };
-        if head.work_owners().any(|owner| owner.key().is_some()) {
-            names.push(name.to_owned());
-        }
+        let (ended, valid): (Vec<_>, Vec<_>) =
+            head.work_owners().filter_map(Caller::key).partition(|key| keys.is_valid(key) == Some(false));
+        revoked.extend(ended.iter().map(|key| key.id));
+        actors.extend((!valid.is_empty()).then(|| name.to_owned()));
     }
-    Ok(names)
+    Ok(ActorKeys { actors, revoked: revoked.into_iter().collect() })
+}
+
+/// Returns the prefixes to pause, given those that were `paused` in the snapshot, and that of the restored actors.
+pub(crate) fn pauses_within<'a>(paused: &'a [String], restored: &'a str) -> impl Iterator<Item = &'a str> {
+    paused.iter().filter_map(move |paused| match paused.starts_with(restored) {
+        true => Some(paused.as_str()),
+        false => restored.starts_with(paused).then_some(restored),
+    })
 }
 
 /// Decodes a head; `None` if a chunk of it is lost, or a later release wrote it.
@@ -73,7 +93,7 @@ mod tests {
     use std::sync::Arc;
 
     use shoal_actor::{ActorClass, ActorCode, Alarm, Letter, QueuedLetter};
-    use shoal_types::{Caller, Etag, Format, Key, KeyToken, Manifest, ObjectName, Rights, SecretText};
+    use shoal_types::{Etag, Format, Key, KeyToken, Manifest, ObjectName, Rights, SecretText};
 
     use super::*;
 
@@ -116,7 +136,10 @@ mod tests {
             saved_actor("b/alarm", Some(key.clone()), None),
             saved_actor("b/sender", None, Some(key)),
         ];
-        let found = actors_that_need_keys(&BackupFolder::Local("unused".into()), &[records]).await;
-        assert_eq!(found.unwrap(), ["b/alarm", "b/sender"]);
+        let (folder, steps) = (BackupFolder::Local("unused".into()), [records]);
+        let found = find_actor_keys(&folder, &steps, &SavedKeys::default()).await.unwrap();
+        assert_eq!((found.actors, found.revoked.len()), (vec!["b/alarm".into(), "b/sender".into()], 0));
+        let found = find_actor_keys(&folder, &steps, &SavedKeys(Some(BTreeSet::new()))).await.unwrap();
+        assert_eq!((found.actors.len(), found.revoked.len()), (0, 1));
     }
 }

@@ -5,6 +5,7 @@
 
 mod actors;
 mod joint_commits;
+mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,7 @@ use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{BackupRecord, HoldReport, RestoredStream};
 use shoal_types::{ChunkId, Error, Live, LiveKind, NameValue, ObjectName, RegisterKey, RegisterKind, RegisterSpan};
 
+pub(super) use self::requests::with_requests;
 use super::persistently;
 use crate::failure::Failure;
 use crate::interrupt::say;

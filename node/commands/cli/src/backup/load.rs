@@ -8,7 +8,7 @@ use indicatif::ProgressBar;
 use parking_lot::Mutex;
 use shoal_gateway::{Client, ClientError};
 use shoal_runtime::{BackupRecord, RecordClass, SystemRecord};
-use shoal_types::{Error, RegisterKey, RegisterKind, RegisterSpan};
+use shoal_types::{Error, KeyId, RegisterKey, RegisterKind, RegisterSpan};
 
 use super::actors::{actor_name, has_actors, is_same_actor};
 use super::capture::{MeshRegisters, Registers, live_of};
@@ -135,12 +135,12 @@ async fn check_present_actors(
 }
 
 /// Writes the records, step by step. Returns those that it has left out, since a chunk of each is missing, damaged or
-/// unreadable.
+/// unreadable. If the backup's keys are left behind, `revoked` has those whose work must not go on.
 pub(crate) async fn load(
     client: &Client,
     folder: &BackupFolder,
     steps: &[Vec<BackupRecord>],
-    is_without_keys: bool,
+    revoked: Option<&[KeyId]>,
     progress: &ProgressBar,
 ) -> Result<BTreeSet<RegisterKey>, Failure> {
     let mut sized = Vec::new();
@@ -156,10 +156,9 @@ pub(crate) async fn load(
     for step in sized {
         let jobs = if step.iter().all(|(_, bytes)| *bytes < 1 << 20) { SMALL_JOBS } else { JOBS };
         let loads = stream::iter(step).map(async |(record, _)| {
-            let is_without_keys = is_without_keys && actor_name(&record.key).is_some();
-            let is_whole = load_record(client, folder, record, is_without_keys, progress)
-                .await
-                .map_err(|it| it.about(&record.key))?;
+            let revoked = revoked.filter(|_| actor_name(&record.key).is_some());
+            let is_whole =
+                load_record(client, folder, record, revoked, progress).await.map_err(|it| it.about(&record.key))?;
             Ok::<_, Failure>((!is_whole).then(|| record.key.clone()))
         });
         damaged.extend(loads.buffered(jobs).try_filter_map(async |name| Ok(name)).try_collect::<Vec<_>>().await?);
@@ -172,7 +171,7 @@ async fn load_record(
     client: &Client,
     folder: &BackupFolder,
     record: &BackupRecord,
-    is_without_keys: bool,
+    revoked: Option<&[KeyId]>,
     progress: &ProgressBar,
 ) -> Result<bool, Failure> {
     // The peer only sees that the body breaks off. This has the cause: a failure, or `None` for a bad chunk.
@@ -195,7 +194,7 @@ async fn load_record(
                 }
             }
         });
-        let sent = client.restore_record(record, body.boxed(), is_without_keys).await;
+        let sent = client.restore_record(record, body.boxed(), revoked).await;
         if cause.lock().is_some() { Ok::<_, ClientError>(()) } else { sent }
     });
     sent.await?;

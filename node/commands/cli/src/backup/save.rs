@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
 use serde::Serialize;
+use shoal_actor::HoldChange;
 use shoal_gateway::{Client, ClientError};
-use shoal_types::{ChunkId, Error};
+use shoal_types::{ChunkId, Error, KeyId};
 
-use super::capture::{MeshRegisters, capture};
+use super::capture::{MeshRegisters, capture, with_requests};
 use super::flag::RaisedFlag;
 use super::folder::{BackupFolder, WriteError, chunk_file};
-use super::snapshot::{Contents, Snapshot, SnapshotName, chunks_of};
+use super::snapshot::{Contents, SavedKeys, Snapshot, SnapshotName, chunks_of};
 use super::{JOBS, persistently};
 use crate::failure::Failure;
 use crate::{timestamps, transfer};
@@ -45,7 +46,8 @@ pub(crate) async fn save(
     let (made_ms, records) = loop {
         progress.set_message("listing");
         let made_ms = persistently(|| timestamps::mesh_now_ms(client)).await?;
-        let records = capture(&MeshRegisters { client, with_secrets }).await?;
+        let mesh = MeshRegisters { client, with_secrets };
+        let records = with_requests(&mesh, capture(&mesh)).await?;
         let mut wanted = chunks_of(&records)?;
         wanted.retain(|id, bytes| saved.get(id) != Some(bytes));
         progress.set_message("copying");
@@ -66,7 +68,13 @@ pub(crate) async fn save(
         round += 1;
     };
     let settings = persistently(|| client.settings()).await?;
+    let no_change = HoldChange::Release { id: String::new() };
+    let paused_actors = persistently(|| client.change_actor_holds(&no_change)).await?.paused;
+    let keys = persistently(|| client.keys()).await?;
     let mut snapshot = Snapshot {
+        paused_actors,
+        keys: SavedKeys(Some(keys.iter().filter_map(|key| KeyId::of_access_key_id(&key.access_key_id)).collect())),
+        peer_repair_bytes_per_second: settings.peer_repair_bytes_per_second,
         repair_delay_s: settings.repair_delay_s,
         site_repair_bytes_per_second: settings.site_repair_bytes_per_second,
         auto_vacuum: settings.auto_vacuum,

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use shoal_runtime::{BackupRecord, RecordClass, RestoredStream, SystemRecord};
-use shoal_types::{BucketName, Caller, Format, Live, LiveKind, NameValue, ObjectName, RegisterKey};
+use shoal_types::{BucketName, Caller, Format, Live, LiveKind, NameValue, ObjectName, RegisterKey, StopCause};
 
 use super::actors::actor_name;
 use super::capture::{LOG, Unit, inputs_first, live_of};
+use super::snapshot::SavedKeys;
 use crate::failure::Failure;
 use crate::key_links::KeyLink;
 
@@ -22,6 +23,7 @@ pub(crate) struct Selection {
     pub(crate) renamed: Option<String>,
     pub(crate) with_secrets: bool,
     pub(crate) starts_connectors: bool,
+    pub(crate) keys: SavedKeys,
 }
 
 /// The records to write. Each step begins when the one before it has ended.
@@ -34,8 +36,8 @@ pub(crate) struct RestorePlan {
     pub(crate) sinks_left_out: Vec<String>,
     /// The named actors in a part that is renamed. Their states may contain the old names.
     pub(crate) actors_left_out: Vec<String>,
-    /// The new names of renamed views and external tables, whose definitions still have the old names.
-    pub(crate) renamed_views: Vec<String>,
+    /// The views and external tables in a renamed part that may read the original data, with their statements.
+    pub(crate) views_left_out: BTreeMap<String, String>,
     /// The restored tables that lose their links to tables outside the part.
     pub(crate) detached_tables: BTreeSet<String>,
 }
@@ -89,7 +91,7 @@ impl Selection {
             (None, _) => false,
             (Some(_), Some((kind, rest))) => self.includes_system_record(kind, rest, &actor_buckets),
             (Some(RecordClass::Data), None) => record.name().is_some_and(|name| self.includes(name.as_str())),
-            (Some(RecordClass::Setting | RecordClass::Secret), None) => self.only.is_none(),
+            (Some(RecordClass::Setting | RecordClass::Secret | RecordClass::Request), None) => self.only.is_none(),
         });
         if let Some(only) = self.only.as_ref().filter(|_| records.is_empty()) {
             if !plan.actors_left_out.is_empty() {
@@ -110,6 +112,10 @@ impl Selection {
                 plan.detached_tables.extend(self.destination().zip(within).map(|(to, rest)| format!("{to}{rest}")));
                 continue;
             }
+            if let Some((view, statement)) = self.view_of_original(&record)? {
+                plan.views_left_out.insert(view, statement);
+                continue;
+            }
             let step = match (RecordClass::of(&record.key), record.name_value()?) {
                 (_, None) => Step::Buckets,
                 (_, Some(NameValue::Stream { mut live, requests })) => {
@@ -121,20 +127,30 @@ impl Selection {
                     Step::Stream(stream_places.get(&name).copied().unwrap_or(0))
                 }
                 (Some(RecordClass::Secret), _) => Step::Secrets,
-                (Some(RecordClass::Setting), _) => Step::Limits,
+                (Some(RecordClass::Setting | RecordClass::Request), _) => Step::Limits,
                 _ => step_of_object(&record),
             };
             if let RegisterKey::Object(name) | RegisterKey::Version(name, _) = &mut record.key {
                 self.rename(name)?;
-            }
-            if let (RegisterKey::Object(name), Some(_)) = (&record.key, &self.renamed) {
-                plan.renamed_views.extend(name.as_str().strip_suffix(VIEW_FILE).map(str::to_owned));
             }
             steps.entry(step).or_default().push(record);
         }
         // A log without its beginning is refused, while one without its end would answer with old rows.
         steps.entry(Step::Logs).or_default().reverse();
         Ok(RestorePlan { steps: steps.into_values().collect(), ..plan })
+    }
+
+    /// Returns the name and the statement of a view within a renamed part. Its definition has the old names.
+    fn view_of_original(&self, record: &BackupRecord) -> Result<Option<(String, String)>, Failure> {
+        let (RegisterKey::Object(name), Some(only), Some(_)) = (&record.key, &self.only, &self.renamed) else {
+            return Ok(None);
+        };
+        let Some(view) = name.as_str().strip_suffix(VIEW_FILE).filter(|view| view != only) else { return Ok(None) };
+        // A long definition is in a chunk, and is left out unread.
+        let inline = record.name_value()?.as_ref().and_then(NameValue::manifest).and_then(|it| it.inline.clone());
+        let definition: serde_json::Value = serde_json::from_slice(&inline.unwrap_or_default()).unwrap_or_default();
+        let statement = definition["statement"].as_str().unwrap_or("(too long to show)");
+        Ok(Some((view.to_owned(), statement.to_owned())))
     }
 
     /// `rest` is the record's name within its kind.
@@ -146,11 +162,10 @@ impl Selection {
             // The peer writes a new one with the head.
             Kind::ActorMarker => false,
             Kind::Bucket | Kind::Cors | Kind::Limits | Kind::TrashReminder => self.only.is_none(),
+            Kind::Job | Kind::JobTombstone => self.only.is_none(),
             Kind::Keys | Kind::Credentials => self.only.is_none() && self.with_secrets,
             // No backup has these.
             Kind::CertificateAuthority
-            | Kind::Job
-            | Kind::JobTombstone
             | Kind::Answer
             | Kind::CachedResult
             | Kind::Session
@@ -193,11 +208,18 @@ impl Selection {
         if is_outside && !self.starts_connectors {
             plan.paused.push(name.into());
             RestoredStream::pause(live)?;
-        } else if !self.with_secrets && live.error.is_none() {
-            // One that has an error may have been stopped by the removal of its key.
+        } else if !self.with_secrets && self.has_valid_owner(live) {
             live.creator = Caller::Owner;
         }
         Ok(true)
+    }
+
+    /// Without a list of keys, an error may mean that the owner's key was revoked.
+    fn has_valid_owner(&self, live: &Live) -> bool {
+        let is_listed = live.creator.key().and_then(|key| self.keys.is_valid(key));
+        is_listed.map_or(live.error.is_none(), |is_listed| {
+            is_listed && !(live.error.is_some() && live.stop_cause == Some(StopCause::EndedKey))
+        })
     }
 
     fn rename(&self, name: &mut ObjectName) -> Result<(), Failure> {
@@ -279,11 +301,14 @@ mod tests {
     }
 
     #[test]
-    fn a_renaming_restore_names_the_actors_that_it_omits_and_the_views_that_it_renames() {
+    fn a_renaming_restore_names_the_actors_and_the_views_that_it_omits() {
         let (whole, renamed) = (plan(None, None).unwrap(), plan(Some("shop"), Some("monday")).unwrap());
-        assert!(whole.actors_left_out.is_empty() && whole.renamed_views.is_empty());
-        assert_eq!([renamed.actors_left_out, renamed.renamed_views], [["shop/cart"], ["monday/totals"]]);
-        assert!(plan(Some("shop"), None).unwrap().renamed_views.is_empty());
+        assert!(whole.actors_left_out.is_empty() && whole.views_left_out.is_empty());
+        let views = Vec::from_iter(renamed.views_left_out.into_keys());
+        assert_eq!([renamed.actors_left_out, views], [["shop/cart"], ["shop/totals"]]);
+        for (only, renamed) in [("shop", None), ("shop/totals", Some("shop/then"))] {
+            assert!(plan(Some(only), renamed).unwrap().views_left_out.is_empty());
+        }
         assert!(plan(Some("other"), Some("monday")).is_err());
     }
 }

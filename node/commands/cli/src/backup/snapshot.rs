@@ -2,14 +2,14 @@
 //!
 //! Its file is a BLAKE3 hash of the rest, and a stored value that is compressed with Zstandard.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use chrono::{DateTime, NaiveDateTime};
 use serde::{Deserialize, Serialize};
-use shoal_runtime::{BackupRecord, RecordClass};
+use shoal_runtime::{BackupRecord, LEFT_BEHIND_KEY, RecordClass, SystemRecord};
 use shoal_stored::{Kind, Stored};
-use shoal_types::{ChunkId, NameValue, RegisterKey};
+use shoal_types::{ChunkId, Key, KeyId, NameValue, RegisterKey};
 
 use super::folder::{BackupFolder, SNAPSHOTS, WriteError};
 use crate::failure::Failure;
@@ -21,7 +21,14 @@ const TIME_FORMAT: &str = "%Y-%m-%dT%H-%M-%S%.3fZ";
 pub(crate) struct Snapshot {
     pub(crate) repair_delay_s: u64,
     pub(crate) site_repair_bytes_per_second: u64,
+    #[serde(default)]
+    pub(crate) peer_repair_bytes_per_second: Option<u64>,
     pub(crate) auto_vacuum: bool,
+    /// The prefixes of the actors that were paused.
+    #[serde(default)]
+    pub(crate) paused_actors: Vec<String>,
+    #[serde(default)]
+    pub(crate) keys: SavedKeys,
     /// What it lacks because the mesh had lost chunks of it.
     pub(crate) lost: Vec<String>,
     pub(crate) records: Vec<BackupRecord>,
@@ -29,6 +36,17 @@ pub(crate) struct Snapshot {
 
 impl Stored for Snapshot {
     const KIND: Kind = Kind::Snapshot;
+}
+
+/// The public ids of the keys that a mesh had. A snapshot of 0.6.0 does not list them.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SavedKeys(pub(crate) Option<BTreeSet<KeyId>>);
+
+impl SavedKeys {
+    /// Whether a key had not been revoked, if that is known. An earlier restore has left some keys behind.
+    pub(crate) fn is_valid(&self, key: &Key) -> Option<bool> {
+        self.0.as_ref().map(|ids| ids.contains(&key.id) || key.id == LEFT_BEHIND_KEY)
+    }
 }
 
 /// What the name of a snapshot's file says.
@@ -138,7 +156,10 @@ impl Contents {
         for record in records {
             let class = RecordClass::of(&record.key);
             contents.has_keys |= class == Some(RecordClass::Secret);
-            let Some(value) = record.name_value()?.filter(|_| class == Some(RecordClass::Data)) else { continue };
+            // A restore does not write the saved markers, but new ones.
+            let is_marker = matches!(SystemRecord::of_key(&record.key), Some((SystemRecord::ActorMarker, _)));
+            let is_counted = class == Some(RecordClass::Data) && !is_marker;
+            let Some(value) = record.name_value()?.filter(|_| is_counted) else { continue };
             let (count, bytes) = match (&value, &record.key) {
                 (NameValue::Stream { live, .. }, _) => (&mut contents.streams, Some(live.stand_in().bytes)),
                 (_, RegisterKey::Version(..)) => (&mut contents.versions, value.manifest().map(|it| it.bytes)),

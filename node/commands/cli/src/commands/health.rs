@@ -73,7 +73,7 @@ fn print(health: &HealthView) -> Result<(), Failure> {
         &["NAME", "STATE", "DISK", "FREE", "CHUNKS", "HELD", "MISSING", "BAD COPIES", "LAST SCRUB (UTC)"],
         &rows,
     )?;
-    let notices = report::notices(health);
+    let notices = [report::notices(health), report::stalled_work(health)].concat();
     if !notices.is_empty() {
         stdout::line("")?;
     }

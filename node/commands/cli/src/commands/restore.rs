@@ -1,10 +1,12 @@
+use std::collections::BTreeMap;
+
 use clap::Args;
 use serde::Serialize;
 use shoal_actor::{HoldChange, HoldKind};
 use shoal_gateway::Client;
 use shoal_runtime::RestoredStream;
 
-use crate::backup::actors::{actors_that_need_keys, has_actors, pause_prefix};
+use crate::backup::actors::{ActorKeys, find_actor_keys, has_actors, pause_prefix, pauses_within};
 use crate::backup::check::check;
 use crate::backup::folder::BackupFolder;
 use crate::backup::listing::print_contents;
@@ -106,9 +108,9 @@ struct RestoreReport {
     actors_without_keys: Vec<String>,
     actors_paused: bool,
     #[serde(skip)]
-    paused_prefix: String,
-    /// The views and external tables that were restored under a new name, with unchanged definitions.
-    renamed_views: Vec<String>,
+    paused_prefixes: Vec<String>,
+    /// The views and external tables of a renamed part, with their statements. They would read the original data.
+    views_left_out: BTreeMap<String, String>,
     /// The tables whose foreign keys from or to tables outside the restored part are not enforced.
     detached_tables: Vec<String>,
     /// What the backup lacks.
@@ -162,8 +164,8 @@ impl RestoreArgs {
             (true, false) if self.only.is_none() => say("the snapshot also has keys or credentials, which take --keys"),
             _ => {}
         }
-        let selection = self.selection();
-        let RestorePlan { mut steps, paused, sinks_left_out, mut actors_left_out, renamed_views, detached_tables } =
+        let selection = Selection { keys: snapshot.keys.clone(), ..self.selection() };
+        let RestorePlan { mut steps, paused, sinks_left_out, mut actors_left_out, views_left_out, detached_tables } =
             selection.plan(std::mem::take(&mut snapshot.records))?;
         let (includes_actors, prefix) = (has_actors(&steps), selection.actor_prefix());
         let paused_prefix = pause_prefix(&steps, &prefix);
@@ -173,24 +175,30 @@ impl RestoreArgs {
         }
         let restores_actors = has_actors(&steps);
         let is_without_keys = restores_actors && !self.keys && client.status().await?.mesh.as_ref() != Some(&name.mesh);
-        let actors_without_keys =
-            if is_without_keys { actors_that_need_keys(folder, &steps).await? } else { Vec::new() };
+        let ActorKeys { actors: actors_without_keys, revoked } = match is_without_keys {
+            true => find_actor_keys(folder, &steps, &snapshot.keys).await?,
+            false => ActorKeys::default(),
+        };
         if restores_actors {
             let hold =
                 HoldChange::Place { id: format!("restore {prefix}"), kind: HoldKind::Restore, prefix: prefix.clone() };
             persistently(|| client.change_actor_holds(&hold)).await?;
         }
         let progress = transfer::progress(None).with_message("restoring");
-        let loaded = load(&client, folder, &steps, is_without_keys, &progress).await;
+        let loaded = load(&client, folder, &steps, is_without_keys.then_some(&revoked[..]), &progress).await;
         progress.finish_and_clear();
         let damaged = loaded.inspect_err(|_| say(RESUME_HINT))?;
         let contents = Contents::of(steps.iter().flatten().filter(|record| !damaged.contains(&record.key)))?;
         if self.only.is_none() {
             restore_settings(&client, &snapshot).await?;
         }
-        let actors_paused = includes_actors && self.pause_actors;
-        let pause = actors_paused.then(|| pause_of(&paused_prefix));
-        for change in pause.into_iter().chain(includes_actors.then_some(HoldChange::EndRestore { prefix })) {
+        let paused_prefixes: Vec<String> = match (includes_actors && self.pause_actors, &self.only) {
+            (true, _) => vec![paused_prefix],
+            (false, Some(_)) if !restores_actors => Vec::new(),
+            (false, _) => pauses_within(&snapshot.paused_actors, &paused_prefix).map(str::to_owned).collect(),
+        };
+        let pauses: Vec<_> = paused_prefixes.iter().map(|prefix| pause_of(prefix)).collect();
+        for change in pauses.into_iter().chain(includes_actors.then_some(HoldChange::EndRestore { prefix })) {
             persistently(|| client.change_actor_holds(&change)).await.inspect_err(|_| say(RESUME_HINT))?;
         }
         let mut lost: Vec<String> = damaged.iter().map(ToString::to_string).collect();
@@ -202,9 +210,9 @@ impl RestoreArgs {
             sinks_left_out,
             actors_left_out,
             actors_without_keys,
-            actors_paused,
-            paused_prefix,
-            renamed_views,
+            actors_paused: !paused_prefixes.is_empty(),
+            paused_prefixes,
+            views_left_out,
             detached_tables: detached_tables.into_iter().collect(),
             lost,
         })
@@ -217,6 +225,7 @@ impl RestoreArgs {
             renamed: place(&self.renamed),
             with_secrets: self.keys,
             starts_connectors: self.start_connectors,
+            ..Selection::default()
         }
     }
 
@@ -240,10 +249,11 @@ async fn restore_settings(client: &Client, snapshot: &Snapshot) -> Result<(), Fa
     if present.site_repair_bytes_per_second == 0 && snapshot.site_repair_bytes_per_second > 0 {
         client.set_site_repair_rate(snapshot.site_repair_bytes_per_second).await?;
     }
+    if let (None, Some(rate)) = (present.peer_repair_bytes_per_second, snapshot.peer_repair_bytes_per_second) {
+        client.set_peer_repair_rate(rate).await?;
+    }
     if snapshot.auto_vacuum && !present.auto_vacuum {
-        say(
-            "the mesh of this backup deleted old versions of tables; to go on with that: shoal settings --auto-vacuum on",
-        );
+        client.set_auto_vacuum(true).await?;
     }
     Ok(())
 }
@@ -269,14 +279,15 @@ fn say_what_is_left(report: &RestoreReport) {
         say(format!("the alarms, messages and jobs of these actors go on with the rights of their old keys: {actors}"));
         say("hint: give them to a new key with: shoal key adopt NEW --from OLD; shoal actor ls --json names the keys");
     }
-    if report.actors_paused {
-        let command = format!("shoal actor resume {}", report.paused_prefix);
+    for prefix in &report.paused_prefixes {
+        let command = format!("shoal actor resume {prefix}");
         say(format!("the actors are paused; start their alarms, messages and jobs with: {}", command.trim_end()));
     }
-    if !report.renamed_views.is_empty() {
-        let views = join_first_names(&report.renamed_views);
-        say(format!("warning: --as does not change definitions, so these views may read the original data: {views}"));
-        say("hint: see a definition with SHOW CREATE VIEW, and change it with CREATE OR REPLACE VIEW");
+    for (view, statement) in &report.views_left_out {
+        say(format!("'{view}' was not restored, since it would read the original data: {statement}"));
+    }
+    if !report.views_left_out.is_empty() {
+        say("hint: to get such a view, run its statement with the new names");
     }
     if !report.detached_tables.is_empty() {
         let tables = join_first_names(&report.detached_tables);

@@ -58,6 +58,8 @@ pub enum RecordClass {
     Setting,
     /// The keys or the credentials.
     Secret,
+    /// The record or the tombstone of a job. A backup keeps only what a repeat of its request needs.
+    Request,
 }
 
 /// A record whose chunks are stored, and are kept for as long as this lives.
@@ -92,18 +94,18 @@ impl RecordClass {
             Kind::CertificateAuthority => None,
             // A restored stream writes these again.
             Kind::StreamMarker | Kind::ReplicationSlot => None,
+            Kind::Job | Kind::JobTombstone => Some(Self::Request),
+            // A snapshot lists the pauses. The other holds end with their backup or restore.
+            Kind::ActorHolds => None,
             // These belong to work under way, which ends with its mesh.
-            Kind::Job
-            | Kind::JobTombstone
-            | Kind::Answer
+            Kind::Answer
             | Kind::CachedResult
             | Kind::Session
             | Kind::SessionPart
             | Kind::Upload
             | Kind::UploadPart
             | Kind::Lock
-            | Kind::ActorReplies
-            | Kind::ActorHolds => None,
+            | Kind::ActorReplies => None,
         }
     }
 }
@@ -304,9 +306,9 @@ mod tests {
     }
 
     #[test]
-    fn jobs_and_work_under_way_are_in_no_backup_and_secrets_are_a_class_of_their_own() {
+    fn work_under_way_is_in_no_backup_and_secrets_are_a_class_of_their_own() {
         let class = |name: &str| RecordClass::of(&RegisterKey::Object(name.to_owned().try_into().unwrap()));
-        for transient in [".shoal/jobs/1", ".shoal/live/b/s", "b/_shoal-pending/1/x", "_shoal-scratch/b/x"] {
+        for transient in [".shoal/answers/1", ".shoal/live/b/s", "b/_shoal-pending/1/x", "_shoal-scratch/b/x"] {
             assert_eq!(class(transient), None, "{transient}");
         }
         assert_eq!(class("b/_shoal-trash/1/x"), Some(RecordClass::Data));

@@ -34,6 +34,7 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::channel::mpsc::UnboundedSender;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -104,7 +105,11 @@ pub enum ActorWork {
     Calls(Batch),
     Letters(Delivery),
     /// The actor gets the class of the creation, and keeps its state.
-    ReplaceCode,
+    ReplaceCode(CodeOffer),
+    /// The actor sends its letters for `to` at once, because that has room for them again.
+    ResendLetters {
+        to: ObjectName,
+    },
     /// The actor drops its letters for `to` up to the number `last`.
     DropLetters {
         to: ObjectName,
@@ -121,12 +126,24 @@ pub enum ActorWork {
     },
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+/// How a program offers its code to a Python actor.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct CodeOffer {
+    /// Whether code and options are replaced in any case. Otherwise only newer code is taken, and the options stay.
+    pub is_forced: bool,
+    /// The time since its source files were last changed. An age does not depend on the client's clock.
+    pub age_ms: u64,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct ActorAnswer {
     /// `None` if its constructor has failed. The one reply is then the constructor's.
     pub version: Option<u64>,
     /// That of its program or its shipped build, if the request has a creation.
     pub digest: Option<String>,
+    /// If the creation is a program: the state's [layout](State::layout), and whether the actor has other options.
+    pub state_layout: Bytes,
+    pub has_other_options: bool,
     pub replies: Replies,
 }
 
@@ -145,6 +162,8 @@ enum Refusal {
     Failed(Error),
     /// It has taken the letters before this one, which its code cannot read.
     Unreadable(UnreadableLetter),
+    /// It has taken no letter, because its dead-letter queue is full.
+    QueueFull(Error),
 }
 
 type HostAnswer = Result<ActorAnswer, Refusal>;
@@ -227,7 +246,10 @@ impl ActorRequest {
             ActorWork::Calls(batch) => batch.messages.iter().map(|it| it.len() + 128).sum(),
             ActorWork::Letters(delivery) => delivery.messages.iter().map(|(_, it)| it.len() + 128).sum(),
             ActorWork::DeadLetters { ids, .. } => size_of_val(&ids[..]),
-            ActorWork::ReplaceCode | ActorWork::DropLetters { .. } | ActorWork::Adopt { .. } => 0,
+            ActorWork::ReplaceCode(_)
+            | ActorWork::ResendLetters { .. }
+            | ActorWork::DropLetters { .. }
+            | ActorWork::Adopt { .. } => 0,
         };
         let files = self.files.as_ref().map_or(0, |files| files.description.len() + size_of_val(&files.chunks[..]));
         1024 + messages + files + self.creation.as_ref().map_or(0, |creation| creation.arguments.len())
@@ -247,6 +269,7 @@ impl Refusal {
             | Self::Unfit(error)
             | Self::OtherKind(error)
             | Self::Busy(error)
+            | Self::QueueFull(error)
             | Self::Failed(error) => error,
             Self::Unreadable(letter) => unreadable(&letter),
         }
@@ -255,6 +278,11 @@ impl Refusal {
 
 fn unreadable(letter: &UnreadableLetter) -> Error {
     let what = format!("it was held back for newer code, because the receiver could not read it: {}", letter.reason);
+    Error::invalid(what, "")
+}
+
+fn queue_is_full(name: &ObjectName) -> Error {
+    let what = format!("the dead-letter queue of '{name}' is full; see: shoal actor dead-letters {name}");
     Error::invalid(what, "")
 }
 

@@ -24,7 +24,8 @@ use futures::{FutureExt, StreamExt};
 use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::metadata::versions::NoncurrentVersion;
 use shoal_types::{
-    ClusterRecoveryStats, DiskState, Health, ObjectEntry, ObjectName, PeerCondition, PeerId, RegisterPlace, Result,
+    Caller, ClusterRecoveryStats, DiskState, Health, LiveKind, ObjectEntry, ObjectName, PeerCondition, PeerId,
+    RegisterPlace, Result,
 };
 
 use crate::admin::fsck::{EntryKind, ReplicationReport};
@@ -82,6 +83,10 @@ pub struct Checkup {
     /// By name.
     pub members: Vec<MemberCheck>,
     pub moving: Option<ClusterRecoveryStats>,
+    /// The materialized views that wait, each with the input that holds it up. A quick check has none.
+    pub waiting_views: Vec<(ObjectName, String)>,
+    /// The actors whose full dead-letter queue holds up messages or jobs. A quick check has none.
+    pub full_queues: Vec<ObjectName>,
 }
 
 /// The condition of a member.
@@ -219,8 +224,22 @@ impl CheckupRun {
     }
 
     async fn members(&self) -> Result<CheckupUpdate> {
-        let report = self.services.member_report(self.is_quick, &self.counts).await?;
+        let mut report = self.services.member_report(self.is_quick, &self.counts).await?;
+        // The report on the data matters most when streams or actors cannot be read.
+        if !self.is_quick
+            && let Err(error) = self.add_stalled_work(&mut report).await
+        {
+            tracing::info!(%error, "a health check could not look at streams and actors");
+        }
         Ok(CheckupUpdate::Report(Box::new(report)))
+    }
+
+    async fn add_stalled_work(&self, report: &mut Checkup) -> Result<()> {
+        let streams = self.services.streams.statuses(&Caller::Owner).await?;
+        let views = streams.into_iter().filter(|stream| stream.status.kind == LiveKind::View);
+        report.waiting_views = views.filter_map(|view| Some((view.status.name, view.waits_for?))).collect();
+        report.full_queues = self.services.named_actors.full_queues().await?.into_iter().collect();
+        Ok(())
     }
 }
 

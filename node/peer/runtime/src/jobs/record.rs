@@ -6,6 +6,7 @@
 pub(crate) mod epoch;
 pub(crate) mod outcome;
 pub(crate) mod pinned_inputs;
+mod saved_requests;
 pub(crate) mod session_record;
 pub(crate) mod stored_answer;
 pub(crate) mod title;

@@ -8,7 +8,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use reqwest::{Body, Method, Url};
 use shoal_runtime::{BackupPage, BackupRecord};
-use shoal_types::{RegisterPlace, RegisterSpan, wire};
+use shoal_types::{KeyId, RegisterPlace, RegisterSpan, wire};
 
 use super::{Client, Result};
 
@@ -33,16 +33,17 @@ impl Client {
         Ok(wire::decode(&self.read_whole(self.request(Method::GET, url), PAGE_BYTES_MAX).await?.0)?)
     }
 
-    /// Restores a record, with the bytes of its chunks in order.
+    /// Restores a record, with the bytes of its chunks in order. For `revoked`, see `Peer::restore_record_with`.
     pub async fn restore_record(
         &self,
         record: &BackupRecord,
         chunks: BoxStream<'static, shoal_types::Result<Bytes>>,
-        is_without_keys: bool,
+        revoked: Option<&[KeyId]>,
     ) -> Result<()> {
         let mut url = self.same_release_url("backup");
-        if is_without_keys {
-            url.query_pairs_mut().append_pair("without_keys", "true");
+        if let Some(revoked) = revoked {
+            let ids: Vec<String> = revoked.iter().map(KeyId::to_string).collect();
+            url.query_pairs_mut().append_pair("without_keys", "true").append_pair("revoked", &ids.join(","));
         }
         let sent = Arc::new(AtomicU64::new(0));
         let counted = sent.clone();

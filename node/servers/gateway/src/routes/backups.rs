@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use serde::Deserialize;
-use shoal_types::{Error, RegisterKind, RegisterPlace, RegisterSpan, wire};
+use shoal_types::{Error, KeyId, RegisterKind, RegisterPlace, RegisterSpan, wire};
 
 use super::objects::{StreamedBody, with_body};
 use crate::caller::AsCaller;
@@ -37,12 +37,15 @@ pub(crate) struct RestoreQuery {
     /// Whether the keys of the backup's mesh are not restored.
     #[serde(default)]
     without_keys: bool,
+    /// Then the ids of those that had been revoked, separated by commas.
+    #[serde(default)]
+    revoked: String,
     #[serde(default)]
     format: u8,
 }
 
 impl RouteParameters for RestoreQuery {
-    const USAGE: &'static [&'static str] = &["without_keys=true", "format=N"];
+    const USAGE: &'static [&'static str] = &["without_keys=true", "revoked=ID,…", "format=N"];
 }
 
 /// `GET /v1/backup`: a page of records.
@@ -65,7 +68,9 @@ pub(crate) async fn restore(
     with_body(body, |body| async move {
         let QueryString(query) = query?;
         check_format(query.format)?;
-        peer.restore_record_with(body, query.without_keys).await?;
+        let revoked: Result<Vec<KeyId>, _> = query.revoked.split_terminator(',').map(str::parse).collect();
+        let revoked = revoked.map_err(|error| Error::invalid(format!("revoked has no ids of keys: {error}"), ""))?;
+        peer.restore_record_with(body, query.without_keys.then_some(&revoked[..])).await?;
         Ok(StatusCode::NO_CONTENT)
     })
     .await

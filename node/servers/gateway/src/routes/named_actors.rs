@@ -10,7 +10,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_actor::{ActorClass, ActorCode, ActorProgram, Batch, Creation, DeadLetterAction, HoldChange, check_name};
 use shoal_messages::{decode_parts, encode_parts};
-use shoal_runtime::{ActorAnswer, ActorRequest, ActorWork, DeadLetterList, HoldReport, NamedActorPage, Peer};
+use shoal_runtime::{
+    ActorAnswer, ActorRequest, ActorWork, CodeOffer, DeadLetterList, HoldReport, NamedActorPage, Peer,
+};
 use shoal_types::{Error, ProgramLimits, ProgramNeeds, Result};
 
 use crate::caller::AsCaller;
@@ -38,6 +40,11 @@ struct CallsView {
     program: Option<ProgramView>,
     #[serde(default)]
     replaces_code: bool,
+    /// The actor takes the program if that is newer than its code.
+    #[serde(default)]
+    updates_code: bool,
+    #[serde(default)]
+    code_age_ms: u64,
 }
 
 #[derive(Deserialize)]
@@ -81,6 +88,8 @@ pub(crate) struct FoundView {
 struct AnswerView {
     version: Option<u64>,
     digest: Option<String>,
+    layout: String,
+    has_other_options: bool,
     failures: BTreeMap<usize, ErrorView>,
 }
 
@@ -121,8 +130,10 @@ pub(crate) async fn call(
         }
         None => None,
     };
-    let work = match (view.replaces_code, u128::from_str_radix(&view.caller, 16)) {
-        (true, _) if creation.is_some() && messages.is_empty() => ActorWork::ReplaceCode,
+    let work = match (view.replaces_code || view.updates_code, u128::from_str_radix(&view.caller, 16)) {
+        (true, _) if creation.is_some() && messages.is_empty() => {
+            ActorWork::ReplaceCode(CodeOffer { is_forced: view.replaces_code, age_ms: view.code_age_ms })
+        }
         (false, _) if messages.is_empty() => ActorWork::Calls(Batch::default()),
         (false, Ok(caller)) => {
             let CallsView { number, since, is_resent, .. } = view;
@@ -131,9 +142,11 @@ pub(crate) async fn call(
         _ => return Err(Error::invalid("calls need a caller, and new code needs a program and no calls", "").into()),
     };
     let request = ActorRequest { name, class: view.class, is_rust: false, creation, work, files: None };
-    let ActorAnswer { version, digest, replies } = peer.ask_named_actor(request).await?;
+    let ActorAnswer { version, digest, state_layout, has_other_options, replies } =
+        peer.ask_named_actor(request).await?;
     let failures = replies.iter().enumerate().filter_map(|(at, it)| Some((at, ErrorView::from(it.as_ref().err()?))));
-    let view = AnswerView { version, digest, failures: failures.collect() };
+    let layout = String::from_utf8_lossy(&state_layout).into_owned();
+    let view = AnswerView { version, digest, layout, has_other_options, failures: failures.collect() };
     Ok(encode_parts(&view, replies.iter().map(|reply| reply.as_deref().unwrap_or_default()))?)
 }
 

@@ -1,3 +1,5 @@
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use shoal_runtime::{Checkup, MemberCheck};
 use shoal_types::{DiskState, Health, LastScrub, ObjectName};
@@ -51,6 +53,10 @@ pub struct HealthView {
     pub joint: bool,
     pub moving: Option<MeshMovingView>,
     pub members: Vec<MemberHealthView>,
+    /// The materialized views that wait, each with the input that holds it up.
+    pub waiting_views: BTreeMap<String, String>,
+    /// The actors whose full dead-letter queue holds up messages or jobs.
+    pub full_dead_letter_queues: Vec<String>,
 }
 
 /// How a member is.
@@ -141,6 +147,8 @@ impl From<&Checkup> for HealthView {
             joint: checkup.is_joint,
             moving: checkup.moving.as_ref().map(MeshMovingView::from),
             members: checkup.members.iter().map(MemberHealthView::from).collect(),
+            waiting_views: checkup.waiting_views.iter().map(|(view, why)| (view.to_string(), why.clone())).collect(),
+            full_dead_letter_queues: checkup.full_queues.iter().map(ObjectName::to_string).collect(),
         }
     }
 }

@@ -73,21 +73,26 @@ fn a_repeating_alarm_survives_an_exception_a_crash_and_the_end_of_its_key() {
 }
 
 #[test]
-fn dead_letters_are_bounded_and_each_retry_runs_one_once() {
+fn no_dead_letter_is_evicted_and_each_retry_runs_one_once() {
     let (mut head, failed) = (new_head(), Outcome::failed(Error::Cancelled));
     run_with(&mut head, &failed, |turn| turn.add_delivery(&letters(0..1_010, b"a"), &Caller::Owner));
     let queue = &head.dead_letters;
-    assert_eq!((queue.entries.len(), queue.evicted, queue.entries[0].has_changed_state), (1_000, 10, Some(false)));
+    assert_eq!((queue.entries.len(), queue.evicted, queue.entries[0].has_changed_state), (1_010, 0, Some(false)));
+    assert_eq!(["b/from", "b/other"].map(|sender| queue.blocks(&name(sender))), [true, false]);
 
     let ids = [queue.entries[0].id, queue.entries[1].id, queue.entries[0].id];
     let retry = |turn: &mut Turn| turn.resolve_dead_letters(&ids, DeadLetterAction::Retry, &Caller::Owner);
     assert_eq!([run_with(&mut head, &failed, retry).0, run_with(&mut head, &failed, retry).0], [2, 0]);
 
-    for (numbers, bytes) in [(2_000..2_009, 200_000), (2_009..2_010, 300_000)] {
-        run_with(&mut head, &failed, |turn| turn.add_delivery(&letters(numbers, &vec![0; bytes]), &Caller::Owner));
+    let ids: Vec<u64> = head.dead_letters.entries.iter().map(|letter| letter.id).collect();
+    run_with(&mut head, &failed, |turn| turn.resolve_dead_letters(&ids, DeadLetterAction::Drop, &Caller::Owner));
+    for (number, bytes, blocked) in [(0, 300_000, [false, false]), (1, 800_000, [true, false]), (2, 4 << 20, [true; 2])]
+    {
+        let delivery = letters(2_000 + number..2_001 + number, &vec![0; bytes]);
+        run_with(&mut head, &failed, |turn| turn.add_delivery(&delivery, &Caller::Owner));
+        assert_eq!(["b/from", "b/other"].map(|sender| head.dead_letters.blocks(&name(sender))), blocked);
     }
-    let kept: Vec<_> = head.dead_letters.entries.iter().map(|letter| letter.message.is_some()).collect();
-    assert_eq!(kept, [true, true, true, true, true, false]);
+    assert!(head.dead_letters.entries.iter().all(|letter| letter.message.is_some()));
 }
 
 #[test]

@@ -95,6 +95,23 @@ pub(super) fn details(health: &HealthView) -> Vec<String> {
     lines
 }
 
+/// Lines on the views and actors that wait, with their remedies.
+pub(super) fn stalled_work(health: &HealthView) -> Vec<String> {
+    let views = health.waiting_views.iter().map(|(view, input)| {
+        format!(
+            "the view '{view}' waits for {input}. No rows are lost. To go on without a quiet source: \
+             ALTER SOURCE … SET (idle = '1 minute')"
+        )
+    });
+    let actors = health.full_dead_letter_queues.iter().map(|actor| {
+        format!(
+            "the dead-letter queue of '{actor}' is full, so further messages wait at their senders. None is lost. \
+             Release them with: shoal actor dead-letters {actor} --retry, or --drop"
+        )
+    });
+    views.chain(actors).collect()
+}
+
 /// Lines on the members' problems, with their remedies.
 pub(super) fn notices(health: &HealthView) -> Vec<String> {
     let mut notices = Vec::new();
@@ -167,6 +184,8 @@ mod tests {
 
     fn health(members: Vec<MemberHealthView>) -> HealthView {
         HealthView {
+            waiting_views: std::collections::BTreeMap::new(),
+            full_dead_letter_queues: Vec::new(),
             full: true,
             quick: false,
             replicas: 2,

@@ -73,6 +73,8 @@ pub(super) struct Activation {
     pub(super) stored: Option<StoredHead>,
     /// The class for which this peer has proved fit.
     pub(super) fit_for: Option<ActorClass>,
+    /// Whether a process with its code is likely to be running.
+    pub(super) has_started_code: bool,
     /// The actors to which letters are on their way, and those that have taken some.
     pub(super) delivering: BTreeSet<ObjectName>,
     pub(super) delivered: BTreeMap<ObjectName, DeliveryEnd>,
@@ -81,7 +83,7 @@ pub(super) struct Activation {
     pub(super) ended_jobs: BTreeMap<u64, (u32, JobEnd)>,
     /// The callers in the reply archives that this host has read or written.
     pub(super) archives: BTreeMap<u64, ArchiveIndex>,
-    /// The actors that cannot read their next letter.
+    /// The actors that cannot read their next letter, or have no room for it.
     pub(super) held: BTreeMap<ObjectName, Backoff>,
     /// The alarm whose last run has failed without any effect.
     pub(super) failed_alarm: Option<Backoff>,
@@ -140,6 +142,7 @@ impl Activation {
             queue: VecDeque::new(),
             stored: None,
             fit_for: None,
+            has_started_code: false,
             delivering: BTreeSet::new(),
             delivered: BTreeMap::new(),
             held: BTreeMap::new(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_actor::ActorClass;
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_types::{Caller, Error, Key, KeyName, Manifest, ObjectName, Result};
+use shoal_types::{Caller, Error, Key, KeyId, KeyName, Manifest, ObjectName, Result};
 
 use super::{ActorRequest, ActorWork, NamedActors, Refusal};
 use crate::keys::LEFT_BEHIND_KEY;
@@ -59,7 +59,7 @@ impl NamedActors {
     }
 
     /// Writes a head from a backup, unless the mesh has that actor already.
-    pub(crate) async fn restore(&self, name: &ObjectName, saved: Manifest, are_keys_left_behind: bool) -> Result<()> {
+    pub(crate) async fn restore(&self, name: &ObjectName, saved: Manifest, revoked: Option<&[KeyId]>) -> Result<()> {
         let mut head = self.decode_head(saved).await?.head;
         match self.read_head(name).await? {
             Some(present) if present.head.id == head.id => return Ok(()),
@@ -70,8 +70,9 @@ impl NamedActors {
             None => {}
         }
         head.prepare_for_restore();
-        if are_keys_left_behind {
-            head.replace_keys(|key| Key { id: LEFT_BEHIND_KEY, ..key.clone() });
+        if let Some(revoked) = revoked {
+            let id = |key: &Key| if revoked.contains(&key.id) { key.id } else { LEFT_BEHIND_KEY };
+            head.replace_keys(|key| Key { id: id(key), ..key.clone() });
         }
         self.mark_if_due(name, &mut head).await?;
         let written = self.put_head(name, shoal_stored::encode(&head)?, PutCondition::IfAbsent).await?;

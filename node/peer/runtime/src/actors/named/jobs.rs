@@ -35,8 +35,10 @@ impl Activation {
     /// Starts the pending jobs that do not run yet. Returns false if all of them belong to keys that have ended.
     pub(super) async fn start_jobs(&mut self) -> bool {
         let Some(head) = self.stored.as_ref().map(|stored| &stored.head) else { return false };
+        // The outcome of a job may become a dead letter.
+        let has_no_room = !head.jobs.is_empty() && head.dead_letters.blocks(&self.name);
         for (&number, pending) in &head.jobs {
-            if self.running_jobs.len() >= RUNNING_JOBS_MAX {
+            if has_no_room || self.running_jobs.len() >= RUNNING_JOBS_MAX {
                 break;
             }
             let is_started = self.running_jobs.contains(&number) || self.ended_jobs.contains_key(&number);
@@ -53,7 +55,7 @@ impl Activation {
                 let _ = myself.unbounded_send(Mail::JobEnded { number, attempt: job.pending.attempt, end });
             });
         }
-        !self.running_jobs.is_empty() || !self.ended_jobs.is_empty()
+        has_no_room || !self.running_jobs.is_empty() || !self.ended_jobs.is_empty()
     }
 }
 

@@ -12,7 +12,7 @@ use shoal_types::{Caller, Error, ObjectName, Result};
 
 use super::activation::{Activation, Mail, RETRY_PAUSE, RETRY_PAUSE_MAX, Waiting};
 use super::backoff::Backoff;
-use super::{ActorRequest, ActorWork, Refusal, unreadable};
+use super::{ActorRequest, ActorWork, Refusal, queue_is_full, unreadable};
 
 /// The actors to which one sends at the same time.
 const DELIVERIES_MAX: usize = 16;
@@ -99,24 +99,29 @@ impl Activation {
     pub(super) fn end_delivery(&mut self, to: ObjectName, last: u64, refusal: Option<Refusal>) {
         let now = self.actors.ports.clock.now();
         self.delivering.remove(&to);
+        let head = self.stored.as_ref().map(|stored| &stored.head);
+        let first = head.and_then(|head| head.first_letter_for(&to)).unwrap_or_default();
+        let has_no_room = head.is_some_and(|head| head.dead_letters.blocks(&self.name));
         let delivered = match refusal {
             None => DeliveryEnd::Taken { last, held_back: None },
+            Some(Refusal::Rejected(_)) if has_no_room => self.hold_back(&to, first, queue_is_full(&self.name)),
             Some(Refusal::Rejected(error)) => DeliveryEnd::Refused { last, error },
-            Some(Refusal::Unreadable(letter)) => {
-                let earlier = self.held.get(&to).copied();
-                self.held.insert(to.clone(), Backoff::after_failure(earlier, letter.number, now, RETRY_PAUSE_MAX));
-                let is_new = earlier.is_none_or(|earlier| earlier.subject != letter.number);
-                DeliveryEnd::Taken {
-                    last: letter.number.saturating_sub(1),
-                    held_back: is_new.then(|| unreadable(&letter)),
-                }
-            }
+            Some(Refusal::Unreadable(letter)) => self.hold_back(&to, letter.number, unreadable(&letter)),
+            Some(Refusal::QueueFull(error)) => self.hold_back(&to, first, error),
             Some(refusal) => {
                 tracing::debug!(?refusal, actor = %to, "letters for an actor must wait");
                 return self.retry_by(now + RETRY_PAUSE);
             }
         };
         self.delivered.insert(to, delivered);
+    }
+
+    /// Postpones the letters for an actor from this number on.
+    fn hold_back(&mut self, to: &ObjectName, number: u64, why: Error) -> DeliveryEnd {
+        let (earlier, now) = (self.held.get(to).copied(), self.actors.ports.clock.now());
+        self.held.insert(to.clone(), Backoff::after_failure(earlier, number, now, RETRY_PAUSE_MAX));
+        let is_new = earlier.is_none_or(|earlier| earlier.subject != number);
+        DeliveryEnd::Taken { last: number.saturating_sub(1), held_back: is_new.then_some(why) }
     }
 
     fn retry_by(&mut self, at: Duration) {
@@ -128,7 +133,8 @@ impl Activation {
         let deliveries = requests.iter().filter_map(|waiting| match &waiting.request.work {
             ActorWork::Letters(delivery) => Some((delivery, &waiting.caller)),
             ActorWork::Calls(_)
-            | ActorWork::ReplaceCode
+            | ActorWork::ReplaceCode(_)
+            | ActorWork::ResendLetters { .. }
             | ActorWork::DropLetters { .. }
             | ActorWork::DeadLetters { .. }
             | ActorWork::Adopt { .. } => None,

@@ -7,7 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_actor::{
     ActorClass, ActorProgram, AlarmChange, Effects, Input, JobRequest, JobSpec, Letter, Outcome, RUN_REPLY_BYTES,
-    RUN_SLICE, Schedule, check_name,
+    RUN_SLICE, Schedule, State, check_name,
 };
 use shoal_messages::{decode_parts, encode_parts, parts_length};
 use shoal_ports::{AnswerEnd, Program};
@@ -46,6 +46,9 @@ struct TurnHead<'a> {
 #[derive(Deserialize)]
 struct AnswerHead {
     calls: Vec<CallView>,
+    /// Lists the classes that the state carries, for the client that updates them.
+    #[serde(default)]
+    layout: String,
 }
 
 #[derive(Deserialize)]
@@ -174,10 +177,10 @@ fn answer_end() -> AnswerEnd {
 
 /// An actor that a letter makes gets the code of its sender.
 fn decode_answer(answer: Bytes, sender: &ActorClass) -> Result<TurnOutput> {
-    let (AnswerHead { calls }, values) = decode_parts(answer)?;
+    let (AnswerHead { calls, layout }, values) = decode_parts(answer)?;
     let mut values = values.into_iter();
     let mut next = || values.next().ok_or_else(|| Error::invalid("the answer of an actor's process lacks a value", ""));
-    let (state, mut outcomes) = (next()?.into(), Vec::new());
+    let (state, mut outcomes) = (State { bytes: next()?, layout: layout.into() }, Vec::new());
     for call in calls {
         let CallView { failure, letters, is_unreadable, has_changed_state, jobs, removes_actor, .. } = call;
         let alarm = match (call.schedule, call.alarm_ms) {

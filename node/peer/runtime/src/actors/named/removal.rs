@@ -22,16 +22,20 @@ impl Activation {
         let mut turn = removed.map(|stored| self.actors.begin_turn(&self.name, &stored.head));
         for Waiting { request, is_for_removed, .. } in requests {
             *is_for_removed = match (&mut turn, &request.work) {
-                (None, _) | (_, ActorWork::ReplaceCode) => false,
+                (None, _) | (_, ActorWork::ReplaceCode(_)) => false,
                 (Some(_), ActorWork::Calls(batch)) if batch.messages.is_empty() => request.creation.is_none(),
                 (Some(turn), ActorWork::Calls(batch)) => {
                     self.recall(turn, batch).await?;
                     turn.is_repeat(batch)
                 }
                 (Some(turn), ActorWork::Letters(delivery)) => turn.head().has_taken(delivery),
-                (Some(_), ActorWork::DropLetters { .. } | ActorWork::DeadLetters { .. } | ActorWork::Adopt { .. }) => {
-                    true
-                }
+                (
+                    Some(_),
+                    ActorWork::ResendLetters { .. }
+                    | ActorWork::DropLetters { .. }
+                    | ActorWork::DeadLetters { .. }
+                    | ActorWork::Adopt { .. },
+                ) => true,
             };
         }
         Ok(())

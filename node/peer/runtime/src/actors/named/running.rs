@@ -23,6 +23,18 @@ const LOADING_TIMEOUT: Duration = Duration::from_secs(300);
 
 const PREPARING_RETRY_MS: u64 = 500;
 
+/// Why the user's code has given no usable output.
+struct CodeFailure {
+    error: Error,
+    is_overdue: bool,
+}
+
+impl From<Error> for CodeFailure {
+    fn from(error: Error) -> Self {
+        Self { error, is_overdue: false }
+    }
+}
+
 impl Activation {
     /// Returns the class as this peer runs it: a Rust type may have a later version here.
     pub(super) async fn fit_class(&mut self, class: &ActorClass) -> Result<ActorClass, Interruption> {
@@ -66,14 +78,20 @@ impl Activation {
     }
 
     /// Runs the calls together. If that fails, it runs the rest one by one, and one that fails again changes nothing.
+    ///
+    /// A lone call that is overdue is not run again. One whose process has died is, since that may be another's fault.
     pub(super) async fn run_code(
-        &self,
+        &mut self,
         turn: &Turn,
         class: &ActorClass,
         mut state: Option<State>,
     ) -> Result<TurnOutput, Refusal> {
         if turn.calls().is_empty() {
             return self.load(class, state).await;
+        }
+        // The start of a process must not use up a short timeout.
+        if timeout_of(class) < LOADING_TIMEOUT && !std::mem::replace(&mut self.has_started_code, true) {
+            self.load(class, state.clone()).await?;
         }
         let mut budget = turn.budget();
         let mut progress = Progress::new(turn);
@@ -84,8 +102,9 @@ impl Activation {
                     (state, budget) = (Some(output.state), rest);
                     progress.record(output.outcomes);
                 }
-                Err(error) => {
-                    if calls_max == 1 {
+                Err(CodeFailure { error, is_overdue }) => {
+                    self.has_started_code = false;
+                    if calls_max == 1 || is_overdue && calls.len() == 1 {
                         progress.record(vec![Outcome::failed(error)]);
                     }
                     calls_max = 1;
@@ -101,7 +120,7 @@ impl Activation {
 
     /// Has the code read a state and write it again. If it cannot, no call is to blame.
     async fn load(&self, class: &ActorClass, state: Option<State>) -> Result<TurnOutput, Refusal> {
-        self.run_once(class, state, &[], LOADING_TIMEOUT).await?.map_err(Refusal::Unfit)
+        self.run_once(class, state, &[], LOADING_TIMEOUT).await?.map_err(|failure| Refusal::Unfit(failure.error))
     }
 
     async fn run_within(
@@ -110,11 +129,8 @@ impl Activation {
         class: &ActorClass,
         state: Option<State>,
         calls: &[Call],
-    ) -> Result<Result<(TurnOutput, Budget)>, Refusal> {
-        let timeout = match &class.code {
-            ActorCode::Program(program) => Duration::from_millis(program.timeout_ms),
-            ActorCode::Rust { .. } | ActorCode::Shipped(_) => RUST_TIMEOUT,
-        };
+    ) -> Result<Result<(TurnOutput, Budget), CodeFailure>, Refusal> {
+        let timeout = timeout_of(class);
         // The last call of a run may begin at the end of its slice.
         let timeout = if calls.len() > 1 { timeout + RUN_SLICE } else { timeout };
         Ok(self.run_once(class, state, calls, timeout).await?.and_then(|output| {
@@ -130,7 +146,7 @@ impl Activation {
         state: Option<State>,
         calls: &[Call],
         timeout: Duration,
-    ) -> Result<Result<TurnOutput>, Refusal> {
+    ) -> Result<Result<TurnOutput, CodeFailure>, Refusal> {
         let actors = &self.actors;
         let (quick, _running) = (actors.quick_turns.acquire().await, actors.running_turns.acquire().await);
         let (name, now_ms) = (self.name.clone(), actors.ports.clock.wall_ms());
@@ -155,7 +171,7 @@ impl Activation {
         });
         match select(run, overdue).await {
             Either::Left((Ok(output), _)) if !Progress::is_valid_run(calls, &output.outcomes) => {
-                Ok(Err(Error::invalid("the code of the actor has not answered each call", "")))
+                Ok(Err(Error::invalid("the code of the actor has not answered each call", "").into()))
             }
             Either::Left((Ok(mut output), _)) => {
                 if let Some(Outcome { reply: Err(error), .. }) = output.outcomes.last_mut() {
@@ -164,11 +180,20 @@ impl Activation {
                 Ok(Ok(output))
             }
             Either::Left((Err(error), _)) if error.class() == ErrorClass::Retry => Err(Refusal::Busy(error)),
-            Either::Left((output, _)) => Ok(output),
-            Either::Right(_) => Ok(Err(Error::invalid(
-                format!("a call of '{}' has not ended within {timeout:?}, and has changed nothing", self.name),
-                "do less in one call; in Python, give named_actor a timeout with replace_code=True",
-            ))),
+            Either::Left((Err(error), _)) => Ok(Err(error.into())),
+            Either::Right(_) => {
+                let what =
+                    format!("a call of '{}' has not ended within {timeout:?}, and has changed nothing", self.name);
+                let hint = "do less in one call; in Python, give named_actor a timeout with replace_code=True";
+                Ok(Err(CodeFailure { error: Error::invalid(what, hint), is_overdue: true }))
+            }
         }
+    }
+}
+
+fn timeout_of(class: &ActorClass) -> Duration {
+    match &class.code {
+        ActorCode::Program(program) => Duration::from_millis(program.timeout_ms),
+        ActorCode::Rust { .. } | ActorCode::Shipped(_) => RUST_TIMEOUT,
     }
 }

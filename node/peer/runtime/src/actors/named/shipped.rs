@@ -92,7 +92,8 @@ impl Activation {
         let source = match request.work {
             ActorWork::Letters(_) => CodeSource::Letter,
             ActorWork::Calls(_)
-            | ActorWork::ReplaceCode
+            | ActorWork::ReplaceCode(_)
+            | ActorWork::ResendLetters { .. }
             | ActorWork::DropLetters { .. }
             | ActorWork::DeadLetters { .. }
             | ActorWork::Adopt { .. } => CodeSource::Program,

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use shoal_actor::{Activity, ActorCode, Creation, FinishedTurn, Head, Outcome, Turn, TurnRefusal, UnreadableLetter};
+use shoal_actor::{
+    Activity, ActorClass, ActorCode, Creation, FinishedTurn, Head, Outcome, Turn, TurnRefusal, UnreadableLetter,
+};
 use shoal_types::Error;
 
 use super::activation::{Activation, Waiting};
 use super::backoff::Backoff;
 use super::outbox::DeliveryEnd;
-use super::{ActorAnswer, ActorWork, HostAnswer, Refusal, TurnOutput, no_actor};
+use super::{ActorAnswer, ActorWork, CodeOffer, HostAnswer, Refusal, TurnOutput, no_actor, queue_is_full};
 
 /// The longest pause before a failed alarm is tried again. It is within the waker's horizon, so the actor stays awake.
 const ALARM_PAUSE_MAX: Duration = Duration::from_secs(120);
@@ -38,7 +40,9 @@ impl Activation {
     /// Answers the requests. Those that it defers, or that an interruption leaves, are still there.
     pub(super) async fn turn(&mut self, requests: &mut Vec<Waiting>) -> Result<(), Interruption> {
         // What is read after a request has come needs no second look.
-        let is_fresh = self.is_vacant() || requests.iter().any(|it| self.mismatch(it).is_some());
+        let is_offer = |it: &Waiting| matches!(it.request.work, ActorWork::ReplaceCode(_));
+        let is_fresh = self.is_vacant()
+            || requests.iter().any(|it| self.mismatch(it).is_some() || self.is_blocked(it) || is_offer(it));
         if is_fresh {
             self.keep(self.actors.read_head(&self.name).await?);
         }
@@ -54,7 +58,8 @@ impl Activation {
         while let Some(waiting) = requests.get(at) {
             let answer = match (self.mismatch(waiting), &waiting.request.work) {
                 (Some(error), _) => Err(Refusal::Rejected(error)),
-                (None, ActorWork::ReplaceCode) => Box::pin(self.replace_code(waiting)).await?,
+                (None, ActorWork::ReplaceCode(offer)) => Box::pin(self.replace_code(waiting, *offer)).await?,
+                (None, _) if self.is_blocked(waiting) => Err(Refusal::QueueFull(queue_is_full(&self.name))),
                 (None, _) => {
                     at += 1;
                     continue;
@@ -73,13 +78,19 @@ impl Activation {
             (Err(Refusal::Rejected(error)), ActorWork::Letters(delivery), Some(stored)) => {
                 match stored.head.first_after_taken(delivery) {
                     Some(number) => Err(Refusal::Unreadable(UnreadableLetter { number, reason: error.to_string() })),
-                    None if stored.head.has_taken(delivery) => Ok(self.answer(false, Vec::new())),
+                    None if stored.head.has_taken(delivery) => Ok(self.answer(None, Vec::new())),
                     None => Err(Refusal::Rejected(error)),
                 }
             }
             (answer, ..) => answer,
         };
         waiting.answer(answer);
+    }
+
+    /// Whether a request has letters that must wait for room in the dead-letter queue.
+    fn is_blocked(&self, waiting: &Waiting) -> bool {
+        let (ActorWork::Letters(delivery), Some(stored)) = (&waiting.request.work, &self.stored) else { return false };
+        stored.head.dead_letters.blocks(&delivery.sender.0) && !stored.head.has_taken(delivery)
     }
 
     fn mismatch(&self, Waiting { request, is_for_removed, .. }: &Waiting) -> Option<Error> {
@@ -126,7 +137,7 @@ impl Activation {
         if let [Outcome { reply, failure: Some(failure), .. }] = &outcomes[..] {
             return Ok(Some(match waiting.request.work {
                 ActorWork::Letters(_) => Err(Refusal::Rejected(Error::task_failed(failure, ""))),
-                _ => Ok(ActorAnswer { version: None, digest: None, replies: vec![reply.clone()] }),
+                _ => Ok(ActorAnswer { replies: vec![reply.clone()], ..ActorAnswer::default() }),
             }));
         }
         if outcomes.iter().any(|outcome| outcome.effects.removes_actor) {
@@ -137,8 +148,15 @@ impl Activation {
     }
 
     /// New code counts only if it can read the state.
-    async fn replace_code(&mut self, Waiting { request, .. }: &Waiting) -> Result<HostAnswer, Interruption> {
-        let Some(Creation { class, .. }) = &request.creation else { return Ok(Ok(self.answer(false, Vec::new()))) };
+    async fn replace_code(
+        &mut self,
+        Waiting { request, .. }: &Waiting,
+        offer: CodeOffer,
+    ) -> Result<HostAnswer, Interruption> {
+        let Some(Creation { class, .. }) = &request.creation else { return Ok(Ok(self.answer(None, Vec::new()))) };
+        let edited_ms = self.actors.ports.clock.wall_ms().saturating_sub(offer.age_ms);
+        let taken = if offer.is_forced { Some(class.clone()) } else { self.newer_program(class, edited_ms) };
+        let Some(class) = &taken else { return Ok(Ok(self.answer(request.creation.as_ref(), Vec::new()))) };
         let _pin = match self.actors.pin_code_of(request).await {
             Err(refusal @ (Refusal::Rejected(_) | Refusal::Unfit(_))) => return Ok(Err(refusal)),
             pin => pin?,
@@ -151,14 +169,23 @@ impl Activation {
         };
         let Some(stored) = &self.stored else { return Err(Interruption::Overtaken) };
         let mut turn = self.actors.begin_turn(&self.name, &stored.head);
-        turn.replace_class(class.clone());
-        match self.run_code(&turn, &class, Some(stored.head.stored_state())).await {
+        turn.replace_edited_class(class.clone(), edited_ms);
+        let state = stored.head.stored_state();
+        match self.run_code(&turn, &class, Some(state)).await {
             Ok(TurnOutput { state, outcomes }) => self.commit(turn.finish(state, outcomes).next, false).await?,
             Err(refusal @ Refusal::Unfit(_)) => return Ok(Err(refusal)),
             Err(other) => return Err(other.into()),
         }
         self.actors.collect_code_soon(self.name.bucket());
-        Ok(Ok(self.answer(true, Vec::new())))
+        Ok(Ok(self.answer(request.creation.as_ref(), Vec::new())))
+    }
+
+    /// Returns the offered code with the actor's options, if it is newer than the actor's code.
+    fn newer_program(&self, offered: &ActorClass, edited_ms: u64) -> Option<ActorClass> {
+        let head = &self.stored.as_ref()?.head;
+        let (ActorCode::Program(new), ActorCode::Program(old)) = (&offered.code, &head.class.code) else { return None };
+        let code = ActorCode::Program(Box::new(new.with_options_of(old)));
+        head.code_history.admits(old, new, edited_ms).then(|| ActorClass { name: offered.name.clone(), code })
     }
 
     async fn run_calls(&mut self, requests: &mut Vec<Waiting>, is_fresh: bool) -> Result<(), Interruption> {
@@ -197,10 +224,11 @@ impl Activation {
             match &request.work {
                 ActorWork::Adopt { from } => turn.adopt(from, caller),
                 ActorWork::DropLetters { to, last } => turn.delivered(to, *last, None),
+                ActorWork::ResendLetters { to } => _ = self.held.remove(to),
                 ActorWork::Calls(_)
                 | ActorWork::Letters(_)
                 | ActorWork::DeadLetters { .. }
-                | ActorWork::ReplaceCode => {}
+                | ActorWork::ReplaceCode(_) => {}
             }
         }
         let now_ms = self.actors.ports.clock.wall_ms();
@@ -248,22 +276,28 @@ impl Activation {
                 },
                 _ => Some(Ok(Vec::new())),
             };
-            let tells_digest = waiting.request.creation.is_some();
-            match answer {
-                Some(answer) => waiting.answer(answer.map(|replies| self.answer(tells_digest, replies))),
+            match answer.map(|answer| answer.map(|replies| self.answer(waiting.request.creation.as_ref(), replies))) {
+                Some(answer) => waiting.answer(answer),
                 None => requests.push(waiting),
             }
         }
     }
 
-    fn answer(&self, tells_digest: bool, replies: shoal_actor::Replies) -> ActorAnswer {
+    /// A request with a creation is also told how the actor's code compares with that.
+    fn answer(&self, creation: Option<&Creation>, replies: shoal_actor::Replies) -> ActorAnswer {
         let head = self.stored.as_ref().map(|stored| &stored.head);
-        let digest = match head.map(|head| &head.class.code) {
-            Some(ActorCode::Program(program)) if tells_digest => Some(program.digest.clone()),
-            Some(ActorCode::Shipped(code)) if tells_digest => Some(code.build.clone()),
-            _ => None,
-        };
-        ActorAnswer { version: head.map(|head| head.version), digest, replies }
+        let mut answer = ActorAnswer { version: head.map(|head| head.version), replies, ..ActorAnswer::default() };
+        let Some((head, creation)) = head.zip(creation) else { return answer };
+        match (&head.class.code, &creation.class.code) {
+            (ActorCode::Program(program), ActorCode::Program(offered)) => {
+                answer.digest = Some(program.digest.clone());
+                answer.state_layout = head.stored_state().layout;
+                answer.has_other_options = offered.with_options_of(program) != **offered;
+            }
+            (ActorCode::Shipped(code), _) => answer.digest = Some(code.build.clone()),
+            _ => {}
+        }
+        answer
     }
 
     /// Returns `None` for a batch that stays with this host.

@@ -66,6 +66,8 @@ impl Services {
         members.sort_by(|a, b| a.name.cmp(&b.name).then(a.id.cmp(&b.id)));
         let holders = layout.members.iter().filter(|member| member.weight > 0).count() as u64;
         Ok(Checkup {
+            waiting_views: Vec::new(),
+            full_queues: Vec::new(),
             is_quick,
             wanted: u64::from(layout.replicas).min(holders),
             replicas: layout.replicas.into(),

@@ -49,6 +49,12 @@ impl JobRecord {
         self
     }
 
+    /// Returns the tombstone that stays for as long as the request is remembered.
+    pub(super) fn into_lasting_tombstone(self) -> Self {
+        let until_ms = self.remembered_until_ms();
+        self.into_tombstone(String::new(), until_ms)
+    }
+
     /// Strips the record of an ended job to what a repeat needs, and gives it another expiry.
     pub(crate) fn into_tombstone(mut self, title: String, until_ms: u64) -> Self {
         if let Some(ending) = self.ending() {
@@ -104,8 +110,7 @@ impl Records {
         if !record.is_remembered_at(now_ms) {
             return Ok(true);
         }
-        let (name, until_ms) = (tombstone_name(record.job)?, record.remembered_until_ms());
-        self.put_record(&name, &record.into_tombstone(String::new(), until_ms), PutCondition::Always).await
+        self.put_record(&tombstone_name(record.job)?, &record.into_lasting_tombstone(), PutCondition::Always).await
     }
 
     /// Deletes the tombstones that have expired. It holds one page of them at a time.
@@ -141,6 +146,6 @@ pub(crate) fn used_for_other_work(earlier: &JobRecord) -> Error {
     Error::invalid(format!("this request id was used for other work, by job {job}"), hint)
 }
 
-fn tombstone_name(job: JobId) -> Result<ObjectName> {
+pub(super) fn tombstone_name(job: JobId) -> Result<ObjectName> {
     ObjectName::system(&format!("{TOMBSTONES}{}", key_of(job)))
 }

@@ -1,14 +1,20 @@
 //! The records of which `shoal backup` and `shoal restore` make backups.
 
+use futures::{StreamExt, TryStreamExt, stream};
 use shoal_objects::metadata::system_record::SystemRecord;
 use shoal_objects::objects::backup::{BackupPage, RecordClass};
 use shoal_ports::ByteStream;
-use shoal_types::{Error, NameValue, ObjectName, RegisterPlace, RegisterSpan, Result};
+use shoal_types::{Error, KeyId, NameValue, ObjectName, RegisterPlace, RegisterSpan, Result};
 
 use super::Peer;
 
+/// The records of jobs that are read at the same time.
+const READ_AT_ONCE: usize = 16;
+
 impl Peer {
     /// The records of a span after `after`. Only the peer's owner gets them `with_secrets`.
+    ///
+    /// The requests of jobs are only in the spans of their own two folders.
     pub async fn backup_page(
         &self,
         span: &RegisterSpan,
@@ -20,6 +26,12 @@ impl Peer {
             let hint = "run it on a peer's machine, as its owner; or leave out --keys";
             return Err(Error::forbidden("no key is given the secrets of keys and credentials", hint));
         }
+        if [SystemRecord::Job, SystemRecord::JobTombstone].iter().any(|kind| span.prefix == kind.path()) {
+            let page = self.services.objects.backup_page(span, after, RecordClass::Request).await?;
+            let saved: Vec<_> = page.records.into_iter().map(|it| self.services.jobs.saved_request(it)).collect();
+            let saved: Vec<_> = stream::iter(saved).buffered(READ_AT_ONCE).try_collect().await?;
+            return Ok(BackupPage { records: saved.into_iter().flatten().collect(), ..page });
+        }
         let last = if with_secrets { RecordClass::Secret } else { RecordClass::Setting };
         self.services.objects.backup_page(span, after, last).await
     }
@@ -29,11 +41,12 @@ impl Peer {
     /// # Errors
     /// [`Error::Conflict`] if its name stands for something else.
     pub async fn restore_record(&self, body: ByteStream) -> Result<()> {
-        self.restore_record_with(body, false).await
+        self.restore_record_with(body, None).await
     }
 
-    /// Like [`Peer::restore_record`]. If the backup's keys are `left_behind`, the work of actors goes on without them.
-    pub async fn restore_record_with(&self, body: ByteStream, left_behind: bool) -> Result<()> {
+    /// Like [`Peer::restore_record`]. If the backup's keys are left behind, `revoked` has those that had ended. The
+    /// work of actors goes on without the others.
+    pub async fn restore_record_with(&self, body: ByteStream, revoked: Option<&[KeyId]>) -> Result<()> {
         self.caller.check_admin("restore a backup")?;
         let received = self.services.objects.receive_record(body).await?;
         let (Some(value), Some(name)) = (received.record.name_value()?, received.record.name().cloned()) else {
@@ -42,7 +55,10 @@ impl Peer {
         match (SystemRecord::of(&name), &value, value.manifest()) {
             (_, NameValue::Stream { .. }, _) => self.services.streams.restore(&name, received).await,
             (Some((SystemRecord::ActorHead, actor)), _, Some(manifest)) => {
-                self.services.named_actors.restore(&ObjectName::new(actor)?, manifest.clone(), left_behind).await
+                self.services.named_actors.restore(&ObjectName::new(actor)?, manifest.clone(), revoked).await
+            }
+            (Some((kind @ (SystemRecord::Job | SystemRecord::JobTombstone), _)), _, Some(manifest)) => {
+                self.services.jobs.restore_request(manifest, kind == SystemRecord::Job).await
             }
             // Its name is a hash of its content.
             (Some((SystemRecord::ActorCode, _)), ..) => match self.services.objects.restore_record(received).await {
