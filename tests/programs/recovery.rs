@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::site::{Site, everywhere};
 use crate::http::ask;
-use crate::mesh::Mesh;
+use crate::mesh::{Mesh, SHOAL, isolated};
 
 /// A command that notes `item` as run, prints it, and then fails if a file `bad-ITEM` exists.
 fn noting(site: &Site, item: &str) -> String {
@@ -45,13 +45,21 @@ fn failed_lines_are_listed_add_no_output_and_are_all_that_is_resumed() {
 }
 
 #[test]
-fn a_longer_list_is_resumed_with_a_warning_and_a_shorter_one_is_refused() {
+fn a_longer_list_is_resumed_and_a_changed_or_shorter_one_is_refused() {
     everywhere(|site| {
         let job = ["--each", "list", "--resume", "--output", "out/", "echo"];
-        site.file("list", "a\nb\n");
-        assert!(!site.run(&job).1.contains("by their number"));
-        site.file("list", "a\nb\nc\n");
-        assert!(site.run(&job).1.contains("by their number"));
+        for list in ["a\nb\n", "a\nb\nc\n"] {
+            site.file("list", list);
+            site.run(&job);
+        }
+        site.file("list", "a\nb\nnew\nc\n");
+        assert!(site.fails(&job).1.contains("line 3 of the list has changed"));
+        // A job that cannot be resumed does not record its input.
+        let plain = ["--each", "list", "--output", "plain/", "echo", "--resume"];
+        site.run(&plain[..5]);
+        assert!(site.fails(&plain).1.contains("create the empty file plain/.shoal-inputs-0"));
+        site.input("plain/.shoal-inputs-0", "");
+        site.run(&plain);
         site.file("list", "d\n");
         let (_, told) = site.fails(&job);
         assert!(told.contains("output of line 3, and the list ends at line 1"), "{told}");
@@ -76,6 +84,8 @@ fn files_are_resumed_after_the_bad_one_is_mended() {
         }
         site.input("in/a.txt", "changed");
         assert!(site.fails(&["--input", "in/", "--output", "lines/", "--resume", "cat"]).1.contains("--overwrite"));
+        let whole = ["--input", "in/", "--whole-files", "--output", "whole/", "--resume", "cat"];
+        assert!(site.fails(&whole).1.contains("'in/a.txt' has changed"));
     });
 }
 
@@ -147,11 +157,51 @@ fn a_result_is_collected_or_named_although_an_older_one_went_along() {
         let mut output = site.output("out/");
         output.sort();
         assert_eq!(output, ["1.txt=", "1/result=a"]);
-        let (_, told) = site.run(&["--each", "list", command]);
-        assert!(told.contains("directories: result\n"), "{told}");
-        let (_, told) = site.run(&["--each", "list", "echo {} >>result"]);
-        assert!(!told.contains("result"), "{told}");
+        for command in [command, "echo {} >>result"] {
+            assert!(site.fails(&["--each", "list", command]).1.contains("'result', which would replace a file"));
+        }
+        assert_eq!(fs::read_to_string(site.path("result")).unwrap(), "b\n");
     });
+}
+
+#[test]
+fn the_files_of_a_printing_job_are_saved_and_others_fail_their_job() {
+    everywhere(|site| {
+        let read = |path: &str| fs::read_to_string(site.path(path)).ok();
+        let command = "mkdir -p plots; echo {} | tee plots/{} last .hidden $TMPDIR/scratch; ln -s /etc/passwd link";
+        for (list, last) in [("a\nb\n", "b\n"), ("b\na\n", "a\n")] {
+            site.file("list", list);
+            assert_eq!(site.run(&["--each", "list", command]).0, list);
+            assert_eq!([read("plots/a"), read("last")], [Some("a\n".into()), Some(last.into())]);
+        }
+        assert_eq!([".hidden", "scratch", "link"].map(read), [None, None, None]);
+
+        for (options, cause) in [
+            (&["echo {} >>log"][..], "each process has its own 'log'"),
+            (&["--output", "out/", "echo {} >log"], "--collect ."),
+            (&["--map", "echo {} | tee log", "--reduce", "cat"], "only the last step"),
+            (&["echo {} >log; [ {} = b ]"], "exit code 1"),
+        ] {
+            let (_, told) = site.fails(&[&["--each", "list"], options].concat());
+            assert!(told.contains(cause) && read("log").is_none(), "{told}");
+        }
+    });
+}
+
+#[test]
+fn a_variable_is_inherited_on_this_machine_and_must_be_passed_to_a_mesh() {
+    let mesh = Mesh::with(1, &["--allow-exec"]);
+    let list = mesh.file("list", b"1\n");
+    let run = |options: &[&str]| {
+        let mut run = isolated(SHOAL);
+        run.args(["run", "--each", &list, "echo ${TAX:-0} #{}"]).args(options).env("TAX", "19");
+        let output = run.current_dir(mesh.dir.path()).output().unwrap();
+        String::from_utf8(if output.status.success() { output.stdout } else { output.stderr }).unwrap()
+    };
+    let peer = mesh.peers[0].gateway.as_str();
+    assert_eq!(run(&["--local"]), "19\n");
+    assert_eq!([run(&["--peer", peer, "--env", "TAX"]), run(&["--peer", peer, "--env", "TAX=7"])], ["19\n", "7\n"]);
+    assert!(run(&["--peer", peer]).contains("--env TAX") && run(&["--local", "--reuse"]).contains("--env TAX"));
 }
 
 #[test]

@@ -56,7 +56,7 @@ fn wait_while_present(file: PathBuf) {
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut tasks = shoal_mesh::ship(|| Tasks::new().actor::<Journal>().function(WAIT, wait_while_present));
     if let Some(executable) = std::env::var_os("SHIPPED_EXECUTABLE") {
-        tasks = tasks.executable(executable);
+        tasks = tasks.executable(executable).build_name(format!("process {}", std::process::id()));
     }
     let peer = Mesh::builder().invite(std::env::var("SHOAL_INVITE")?).guest().listen(([127, 0, 0, 1], 0));
     let mesh = peer.tasks(tasks).start().await?;

@@ -15,7 +15,6 @@ const ACTOR_PREFIX: &str = "actor:";
 const BUILD_PREFIX: &str = "build:";
 const SHIPMENT_PREFIX: &str = "shipment:";
 const SHIPS: &str = "ships";
-const ONE_BUILD: &str = "one-build";
 
 /// The build of a peer that announces none, such as a simulated one.
 pub const UNNAMED_BUILD: &str = "unnamed";
@@ -67,11 +66,6 @@ impl Capability {
     /// Runs the tasks of this shipment in its own process.
     pub fn shipment(id: &str) -> Self {
         Self(format!("{SHIPMENT_PREFIX}{id}"))
-    }
-
-    /// Limits each job that it submits to one build.
-    pub fn one_build() -> Self {
-        Self(ONE_BUILD.into())
     }
 
     /// Runs the task of this job.

@@ -4,6 +4,8 @@ mod needs;
 mod options;
 mod report;
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -39,6 +41,12 @@ pub struct ProgramJob {
     /// The memory that one task of the engine may use, in bytes; see [`Query::task_memory_bytes`].
     pub task_memory_bytes: u64,
     pub options: ProgramOptions,
+    /// Variables for its processes. One without a value must be set on the peer.
+    #[serde(default)]
+    pub variables: BTreeMap<String, Option<String>>,
+    /// Whether the answer also has the files that the last step leaves. Otherwise such a file fails the job.
+    #[serde(default)]
+    pub returns_files: bool,
 }
 
 impl ProgramJob {
@@ -59,6 +67,8 @@ impl ProgramJob {
             output: None,
             task_memory_bytes: Query::TASK_MEMORY_BYTES,
             options: ProgramOptions::default(),
+            variables: BTreeMap::new(),
+            returns_files: false,
         }
     }
 

@@ -93,6 +93,7 @@ fn packed_shipment() -> PackedShipment {
     let platform = ExecutablePlatform { system: "linux".into(), processor: "x86_64".into(), loader: None, glibc: None };
     let hash = ChunkId::from_bytes([0; 32]);
     let shipment = Shipment {
+        variables: std::collections::BTreeMap::new(),
         id: SHIPMENT_ID.into(),
         program: "program".into(),
         built_ms: 0,

@@ -117,6 +117,8 @@ pub struct Launch {
     pub holds_output: bool,
     /// A folder in its working directory, or `.`, whose files are output too.
     pub collect: Option<String>,
+    /// Without `collect`: whether the visible files that it leaves follow its output. Otherwise they are deleted.
+    pub returns_files: bool,
     pub needs: ProgramNeeds,
 }
 
@@ -129,12 +131,13 @@ impl Launch {
             retries: 0,
             holds_output: false,
             collect: None,
+            returns_files: false,
             needs: ProgramNeeds::default(),
         }
     }
 }
 
-/// What a launched program gives: its files first, then its standard output, and its end last.
+/// What a launched program gives: collected files, its standard output, returned files, and its end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProgramEvent {
     /// A piece of a collected file. An empty file has one empty piece.

@@ -60,7 +60,7 @@ pub fn report_text(report: &RunReport) -> String {
         let more = if report.dropped > report.dropped_files.len() as u64 { ", …" } else { "" };
         let (files, names) = (counted(report.dropped, "file", "files"), report.dropped_files.join(", "));
         lines.push(format!("warning: deleted {files} that programs left in their working directories: {names}{more}"));
-        lines.push("hint: --output FOLDER --collect . keeps the files of the last step".to_owned());
+        lines.push("hint: --collect . keeps all files".to_owned());
     }
     lines.extend(report.failures.iter().map(|failure| format!("failed: {}: {}", failure.item, failure.reason)));
     if let unlisted @ 1.. = report.failed.saturating_sub(report.failures.len() as u64) {

@@ -66,6 +66,12 @@ impl Census {
         self.since(now.checked_sub(RECENT_FOR).unwrap_or(now)).with_descendants(is_wanted)
     }
 
+    /// The marks in a recent snapshot, each once.
+    pub(crate) fn marks(&self) -> HashSet<Mark> {
+        let now = Instant::now();
+        self.since(now.checked_sub(RECENT_FOR).unwrap_or(now)).entries.iter().filter_map(|entry| entry.mark).collect()
+    }
+
     /// Kills the processes that `is_wanted` chooses and their descendants, and waits until
     /// they are gone. Returns whether it is certain that none is left.
     pub(crate) fn kill(&self, is_wanted: impl Fn(&Entry) -> bool) -> bool {

@@ -156,6 +156,11 @@ impl SentFile {
         Stamp::of(copy).is_ok_and(|now| (now.inode, now.bytes, now.modified) == (inode, bytes, modified))
     }
 
+    /// Whether the copy has other content than it came with.
+    pub(crate) fn is_changed(&self, copy: &Path) -> bool {
+        self.is_overwritten(copy) || Stamp::of(copy).is_ok_and(|now| now.bytes != self.stamp.bytes)
+    }
+
     /// Whether the copy has other content than it came with, and not only more.
     pub(crate) fn is_overwritten(&self, copy: &Path) -> bool {
         !self.is_unwritten(copy) && !begins_with(copy, &self.original).unwrap_or(false)

@@ -11,6 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::census::{Census, Entry, Stat, dir_of, number, pids, text};
 use crate::folder::remove_tree;
 use crate::mark::{Mark, Marks};
+use crate::shared_limit::SharedLimit;
 
 /// How long processes are waited for that are just loading another program.
 const EXEC_TIME_MAX: Duration = Duration::from_secs(2);
@@ -22,6 +23,7 @@ const EXEC_TIME_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone)]
 pub(crate) struct Family {
     pub(crate) census: Arc<Census>,
+    pub(crate) shared_limit: Option<Arc<SharedLimit>>,
     pub(crate) mark: Mark,
     pub(crate) folder: PathBuf,
     /// The shell, which leads the group; `None` once its id may be another process's.

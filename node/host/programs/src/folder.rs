@@ -15,6 +15,7 @@ use crate::copies::{PrivateCopy, SentFile};
 use crate::family::Family;
 use crate::mark::Marks;
 use crate::resources::Share;
+use crate::shared_limit::SharedLimit;
 
 /// Makes the folders of one peer's processes.
 #[derive(Debug)]
@@ -23,6 +24,7 @@ pub(crate) struct Folders {
     made: AtomicU64,
     marks: Marks,
     census: Arc<Census>,
+    shared_limit: Option<Arc<SharedLimit>>,
 }
 
 /// The working directory of one process. Dropping it kills all that the process has
@@ -37,8 +39,9 @@ pub(crate) struct Folder {
 
 impl Folders {
     /// Folders below `dir`, which is named as the kernel names it: without links.
-    pub(crate) fn new(dir: PathBuf, marks: Marks) -> Self {
-        Self { dir, made: AtomicU64::new(0), marks, census: Arc::default() }
+    pub(crate) fn new(dir: PathBuf, marks: Marks, limit_bytes: Option<u64>) -> Self {
+        let shared_limit = limit_bytes.map(|bytes| Arc::new(SharedLimit::new(bytes, marks)));
+        Self { dir, made: AtomicU64::new(0), marks, census: Arc::default(), shared_limit }
     }
 
     pub(crate) fn dir(&self) -> &Path {
@@ -51,7 +54,8 @@ impl Folders {
             let (folder, mark) = (self.dir.join(number.to_string()), self.marks.nth(number));
             match fs::create_dir(&folder) {
                 Ok(()) => {
-                    let family = Family { census: Arc::clone(&self.census), mark, folder, leader: None };
+                    let (census, shared_limit) = (Arc::clone(&self.census), self.shared_limit.clone());
+                    let family = Family { census, shared_limit, mark, folder, leader: None };
                     return Ok(Folder { family, copies: Vec::new(), share: None });
                 }
                 // A program of an earlier start has left something that cannot be removed.

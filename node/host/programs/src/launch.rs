@@ -49,10 +49,16 @@ pub(crate) async fn launch<F: Future<Output = Result<Folder>>>(
                 Error::invalid(format!("cannot make the folder '{collect}' to collect: {error}"), "")
             })?;
         }
+        // Temporary files must not be taken for results.
+        let scratch = (launch.returns_files || launch.collect.is_some()).then(|| tempfile::tempdir_in(spool_dir));
+        let scratch = scratch.transpose().map_err(|error| {
+            Error::invalid(format!("cannot make a temporary folder for a program: {error}"), "free some disk space")
+        })?;
+        let temporary = scratch.as_ref().map(tempfile::TempDir::path);
         let mut held = Spool::new(spool_dir);
         let stdout = if is_held { Stdout::Held(&mut held) } else { Stdout::Passed(&events) };
         let input = once.take().unwrap_or_else(|| kept_input.read());
-        let Run { outcome, reported, has_log } = run(launch, folder, input, stdout, machine).await?;
+        let Run { outcome, reported, has_log } = run(launch, folder, temporary, input, stdout, machine).await?;
         report.logs += u64::from(has_log);
         let left = match outcome {
             Ok(process) => left_files(launch, process.folder()).await.map(|left| (process, left)),
@@ -63,7 +69,14 @@ pub(crate) async fn launch<F: Future<Output = Result<Folder>>>(
             Ok((_process, left)) => {
                 report.merge(&reported);
                 left.dropped.iter().for_each(|path| report.add_dropped(path));
-                send_output(left.collected, held, &events).await?;
+                let (before, after) =
+                    left.collected.split_at(launch.collect.as_ref().map_or(0, |_| left.collected.len()));
+                send_files(before, &events).await?;
+                let mut pieces = held.read();
+                while let Some(piece) = pieces.try_next().await? {
+                    send(&events, ProgramEvent::Output(piece)).await?;
+                }
+                send_files(after, &events).await?;
                 break None;
             }
             Err(failure) if report.retries >= u64::from(launch.retries) => break Some(failure),
@@ -89,7 +102,7 @@ async fn left_files(launch: &Launch, folder: &Folder) -> Result<LeftFiles> {
     tokio::task::spawn_blocking(move || LeftFiles::find(&launch, &dir, &sent)).await.map_err(|_| Error::Cancelled)?
 }
 
-async fn send_output(files: Vec<(String, PathBuf)>, stdout: Spool, events: &Events) -> Result<()> {
+async fn send_files(files: &[(String, PathBuf)], events: &Events) -> Result<()> {
     for (name, path) in files {
         let file = File::open(path).map_err(|error| Error::invalid(format!("cannot collect '{name}': {error}"), ""))?;
         send(events, ProgramEvent::File { path: name.clone(), bytes: Bytes::new() }).await?;
@@ -97,10 +110,6 @@ async fn send_output(files: Vec<(String, PathBuf)>, stdout: Spool, events: &Even
         while let Some(bytes) = pieces.try_next().await? {
             send(events, ProgramEvent::File { path: name.clone(), bytes }).await?;
         }
-    }
-    let mut pieces = stdout.read();
-    while let Some(piece) = pieces.try_next().await? {
-        send(events, ProgramEvent::Output(piece)).await?;
     }
     Ok(())
 }

@@ -20,7 +20,7 @@ const DROPPED_MAX: usize = 1_000;
 /// The files that a process has made or written to.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct LeftFiles {
-    /// Those in the folder to collect: the name below it, and the path.
+    /// Those that are collected or returned: the name below it, and the path.
     pub(crate) collected: Vec<(String, PathBuf)>,
     /// The others, by their names below the working directory.
     pub(crate) dropped: Vec<String>,
@@ -35,8 +35,14 @@ impl LeftFiles {
         let is_as_sent = |path: &Path| sent.get(path).is_some_and(|file| file.is_unwritten(path));
         let collect = launch.collect.as_ref().map(|folder| dir.join(folder));
         let mut left = Self::default();
+        if collect.is_none() && launch.returns_files {
+            let is_input = |path: &Path| sent.get(path).is_some_and(|file| !file.is_changed(path));
+            let is_plain = |path: &Path| fs::symlink_metadata(path).is_ok_and(|it| it.is_file() || it.is_dir());
+            left.collected = collected(launch, dir, &|path| is_input(path) || is_scratch(path) || !is_plain(path))?;
+            return Ok(left);
+        }
         if let Some(root) = &collect {
-            // The working directory is also HOME and TMPDIR; a folder in it is the user's alone.
+            // The working directory is also HOME; a folder in it is the user's alone.
             let is_skipped = |path: &Path| is_as_sent(path) || root == dir && is_scratch(path);
             left.collected = collected(launch, root, &is_skipped)?;
         }
@@ -107,10 +113,8 @@ fn name_below<'a>(root: &Path, path: &'a Path) -> &'a Path {
     path.strip_prefix(root).unwrap_or(path)
 }
 
-/// Whether tools make such a file for themselves: settings, caches and what `mktemp` or Python's `tempfile` name.
+/// Whether tools make such a file for themselves, as they do with settings and caches.
 fn is_scratch(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let is_temporary =
-        name.starts_with("tmp") && matches!(name.len(), 11 | 14) && !name[3..].trim_start_matches('.').contains('.');
-    name.starts_with('.') || name == "__pycache__" || is_temporary
+    name.starts_with('.') || name == "__pycache__"
 }

@@ -38,6 +38,7 @@ mod resident;
 mod resources;
 mod run;
 mod running_logs;
+mod shared_limit;
 mod shared_log;
 mod spool;
 mod stderr;

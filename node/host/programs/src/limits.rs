@@ -7,8 +7,8 @@ use shoal_types::{Error, ErrorCode};
 use tokio::time::Instant;
 
 use crate::family::Family;
-use crate::memory;
 use crate::messages::{describe, size};
+use crate::{memory, shared_limit};
 
 /// How often a program's use is measured.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -24,6 +24,8 @@ const PROCESSES_MAX: usize = 1024;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Excess {
     Memory,
+    /// It is the largest program of a peer whose control group is nearly full.
+    SharedMemory,
     Processes,
 }
 
@@ -41,6 +43,14 @@ pub(crate) async fn exceeded(program: &Program, family: Family) -> Error {
             "if it needs more: --memory SIZE",
         )
         .with_code(ErrorCode::MemoryLimit),
+        Ok(Excess::SharedMemory) => Error::invalid(
+            format!(
+                "{} was ended because the peer and its programs were about to exceed the memory of their container",
+                describe(program)
+            ),
+            "give the container more memory, or the peer fewer --slots",
+        )
+        .with_code(ErrorCode::MemoryLimit),
         Ok(Excess::Processes) => Error::invalid(
             format!("{} started more than {PROCESSES_MAX} processes and was ended", describe(program)),
             "look for a loop that starts processes and does not wait for them",
@@ -50,6 +60,26 @@ pub(crate) async fn exceeded(program: &Program, family: Family) -> Error {
 
 /// Measures a program's processes periodically, until they exceed a limit.
 pub(crate) async fn wait_for_excess(family: Family, memory_bytes: u64) -> Excess {
+    tokio::select! {
+        excess = wait_for_own_excess(family.clone(), memory_bytes) => excess,
+        () = wait_until_chosen(&family) => Excess::SharedMemory,
+    }
+}
+
+/// Returns once a program must end for the sake of its peer.
+async fn wait_until_chosen(family: &Family) {
+    let Some(limit) = &family.shared_limit else { return std::future::pending().await };
+    let _watch = limit.watch(family.mark);
+    loop {
+        tokio::time::sleep(shared_limit::LOOK_EVERY).await;
+        let (limit, census) = (limit.clone(), family.census.clone());
+        if tokio::task::spawn_blocking(move || limit.victim(&census)).await.is_ok_and(|it| it == Some(family.mark)) {
+            return;
+        }
+    }
+}
+
+async fn wait_for_own_excess(family: Family, memory_bytes: u64) -> Excess {
     let mut pause = LOOK_EVERY;
     loop {
         tokio::time::sleep(pause).await;

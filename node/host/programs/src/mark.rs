@@ -23,7 +23,7 @@ const NUMBER_DIGITS: u32 = 9;
 const NUMBERS: u64 = 10u64.pow(NUMBER_DIGITS);
 
 /// The mark of one program's processes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Mark(u64);
 
 /// The marks of one peer, from its start to its end.

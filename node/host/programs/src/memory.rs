@@ -31,6 +31,10 @@ pub(crate) fn exceeds(processes: &[Pid], limit_bytes: u64) -> bool {
     users.len() == 1 || is_over() && is_confirmed()
 }
 
+pub(crate) fn resident_sum(processes: &[Pid]) -> u64 {
+    processes.iter().filter_map(|pid| User::of(*pid)).map(|user| user.resident_bytes).sum()
+}
+
 /// A process that has memory.
 struct User {
     /// The directory under `/proc` that describes its memory.

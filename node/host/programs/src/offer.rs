@@ -28,6 +28,8 @@ pub struct ProgramOffer {
     pub hides_gpus: bool,
     /// The memory that processes can set aside together.
     pub memory_bytes: u64,
+    /// The memory limit of the peer's control group, which the peer and all programs share.
+    pub container_bytes: Option<u64>,
     pub labels: BTreeMap<String, String>,
     /// The variables of this process that programs get too.
     pub passed_variables: Vec<String>,

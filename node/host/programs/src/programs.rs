@@ -77,7 +77,7 @@ impl LocalPrograms {
         let marks = Marks::draw(&dir).map_err(failed)?;
         let (environments, values) = (Environments::beside(&dir), Values(dir.join("values")));
         Ok(Self(Arc::new(ProgramsState {
-            folders: Folders::new(dir.join("tasks"), marks),
+            folders: Folders::new(dir.join("tasks"), marks, offer.container_bytes),
             files: Files::new(dir.join("files")),
             _expiry: Expiry::start(&environments, offer.cache_dir.clone()).with(values.clone().sweep_periodically()),
             values,

@@ -30,6 +30,7 @@ pub struct ResidentProcess {
 pub enum ResidentEnd {
     Exited(ExitStatus),
     MemoryLimit,
+    SharedMemoryLimit,
     ProcessLimit,
 }
 
@@ -62,6 +63,7 @@ impl ResidentProcess {
             status = self.process.ended() => status.map(ResidentEnd::Exited),
             excess = wait_for_excess(family, self.memory_bytes) => Ok(match excess {
                 Excess::Memory => ResidentEnd::MemoryLimit,
+                Excess::SharedMemory => ResidentEnd::SharedMemoryLimit,
                 Excess::Processes => ResidentEnd::ProcessLimit,
             }),
         }

@@ -1,5 +1,6 @@
 //! Runs a program once, from its first input to its end.
 
+use std::path::Path;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -41,19 +42,21 @@ pub(crate) struct Run {
     pub(crate) has_log: bool,
 }
 
-/// Runs a program in `folder` over `input`.
+/// Runs a program in `folder` over `input`. `temporary` becomes its `TMPDIR`.
 ///
 /// # Errors
 /// The program cannot be started, its input cannot be read, or its output is not wanted any more.
 pub(crate) async fn run(
     launch: &Launch,
     folder: Folder,
+    temporary: Option<&Path>,
     input: ByteStream,
     mut output: Stdout<'_>,
     machine: &Machine,
 ) -> Result<Run> {
     let program = &launch.program;
-    let scripted = Program { command: script(launch), ..program.clone() };
+    let mut scripted = Program { command: script(launch), ..program.clone() };
+    scripted.environment.extend(temporary.map(|dir| ("TMPDIR".into(), dir.to_string_lossy().into_owned())));
     let (mut process, Pipes { stdin, stdout, stderr }) = Process::start(&scripted, folder, &machine.watchdog)?;
     let (family, mut diagnostics, is_read) = (process.family(), Stderr::default(), Notify::new());
     let work = async {

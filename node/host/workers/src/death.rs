@@ -15,6 +15,9 @@ const NOT_LOADABLE: i32 = 127;
 pub(crate) const SHIP_FIRST: &str =
     "call shoal_mesh::ship on the first line of main, because a worker has neither your arguments nor your environment";
 
+const OLD_LIBRARY_OR_SHIP_FIRST: &str = "if the message names a shared library, update that on the peer or link it \
+    statically; otherwise call shoal_mesh::ship on the first line of main";
+
 #[derive(Debug, Clone)]
 pub(crate) struct Death {
     pub(crate) cause: Cause,
@@ -54,6 +57,8 @@ impl Death {
         let hint = match self.exit_code() {
             Some(NOT_EXECUTABLE) => "the peer's data directory must not be mounted with noexec",
             Some(NOT_LOADABLE) => "install the program's shared libraries on the peer, or link them statically",
+            // The loader ends so if a shared library is too old.
+            Some(1) => OLD_LIBRARY_OR_SHIP_FIRST,
             Some(_) => SHIP_FIRST,
             None => hint,
         };
@@ -66,6 +71,11 @@ impl Death {
             Cause::Process(ResidentEnd::MemoryLimit) => (
                 format!("used more than {} of memory and was killed", describe_size(self.memory_bytes_max)),
                 "if it needs more, raise Tasks::worker_memory",
+            ),
+            Cause::Process(ResidentEnd::SharedMemoryLimit) => (
+                "was killed because the peer and its programs were about to exceed the memory of their container"
+                    .into(),
+                "give the container more memory, or the peer fewer --slots",
             ),
             Cause::Process(ResidentEnd::ProcessLimit) => (
                 "started too many processes and was killed".into(),

@@ -103,6 +103,7 @@ fn pack(prelude: &str, limits: WorkerLimits) -> PackedShipment {
         functions: Some(registry.functions),
     };
     let shipment = Shipment {
+        variables: std::collections::BTreeMap::new(),
         id: "0".repeat(32),
         program: "tests".into(),
         built_ms: 1,

@@ -25,5 +25,5 @@ pub use memory::{MemoryShares, slots};
 pub use peer_store::{PeerStore, remember_options};
 pub use ports::{PEERS_PORT, Reserved, first_free, listening_addresses};
 pub use start::{DiskOptions, Network, PeerParts, StartedPeer, SystemPorts, open_disk, open_store, secrets_of};
-pub use system::{HOST_NAME_VAR, OsRng, cores, host_name, machine, memory_bytes, this_machine};
+pub use system::{HOST_NAME_VAR, OsRng, container_memory_bytes, cores, host_name, machine, memory_bytes, this_machine};
 pub(crate) use system::{raise_open_files_limit, user_data_dir};

@@ -9,7 +9,8 @@ use shoal_tasks::Tasks;
 ///
 /// A worker has neither your arguments nor your environment, and does not run the rest of `main`. A task must
 /// therefore get all values through its input. Closures that capture a value are refused when the mesh starts, and
-/// [`std::env::args`] panics in a worker. Reads of environment variables and of statics are not detected.
+/// [`std::env::args`] panics in a worker. [`Tasks::env`] sets a variable in the workers. Reads of other variables and of
+/// statics are not detected.
 ///
 /// In a mesh without any peer of `shoal up`, the tasks run in the peers of this program.
 ///

@@ -13,14 +13,13 @@ const NAME_BYTES_MAX: usize = 64;
 
 thread_local! {
     /// The rule of the job whose task runs on this thread.
-    static CURRENT: RefCell<BuildRule> = const { RefCell::new(BuildRule::Any) };
+    static CURRENT: RefCell<BuildRule> = const { RefCell::new(BuildRule::ONE) };
 }
 
 /// What a program declares about its build.
 #[derive(Clone, Default)]
 pub(crate) struct BuildOptions {
     name: Option<String>,
-    forbids_mixing: bool,
     /// The id of the shipment that this program sends.
     pub(crate) shipment: Option<String>,
     /// Whether this is a user's program that runs as a peer, and neither a worker nor the peer that hosts one.
@@ -38,11 +37,16 @@ impl Tasks {
         self
     }
 
-    /// Applies [`Submission::one_build`] to every job that this peer submits, also by `run` and `call`.
+    /// Changes nothing: every job runs on one build, unless it has [`Submission::builds`].
     #[must_use]
-    pub fn one_build(mut self) -> Self {
-        self.build.forbids_mixing = true;
+    pub fn one_build(self) -> Self {
         self
+    }
+
+    /// The name that the program has given its build.
+    #[doc(hidden)]
+    pub fn given_build_name(&self) -> Option<&str> {
+        self.build.name.as_deref()
     }
 
     /// Names the build of a program that runs as a peer, unless the program has.
@@ -64,7 +68,7 @@ impl Tasks {
 }
 
 impl<T> Submission<T> {
-    /// Runs the job on one build of the program, and leaves out the peers of others. Pipelines always do.
+    /// Runs the job on one build of the program, and leaves out the peers of others. That is the default.
     ///
     /// That is this peer's build if it has the task, and otherwise the build with the most slots.
     pub fn one_build(self) -> Self {
@@ -93,8 +97,7 @@ impl<T> Submission<T> {
 impl BuildOptions {
     pub(crate) fn capabilities(&self) -> Result<impl Iterator<Item = Capability>> {
         self.name.as_deref().map_or(Ok(()), check_name)?;
-        let build = self.name.as_deref().map(Capability::build);
-        Ok(build.into_iter().chain(self.forbids_mixing.then(Capability::one_build)))
+        Ok(self.name.as_deref().map(Capability::build).into_iter())
     }
 
     pub(crate) fn is_admitted_by(&self, rule: &BuildRule) -> bool {
@@ -122,10 +125,10 @@ pub(crate) fn run_under<T>(rule: BuildRule, work: impl FnOnce() -> T) -> T {
     value
 }
 
-/// The rule for a job that this thread's task submits; `None` if the task's own job may mix builds.
+/// The rule for a job that this thread's task submits; `None` outside of a task.
 pub(crate) fn inherited_rule() -> Option<BuildRule> {
     CURRENT.with_borrow(|rule| match rule {
-        BuildRule::Any => None,
+        BuildRule::Prefer(builds) if builds.is_empty() => None,
         BuildRule::Shipped(_) => Some(rule.clone()),
         BuildRule::Prefer(builds) | BuildRule::Only(builds) => Some(BuildRule::Prefer(builds.clone())),
     })

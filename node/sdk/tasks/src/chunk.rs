@@ -7,8 +7,14 @@ use bytes::Bytes;
 use memchr::memchr;
 use shoal_types::{Error, Format, Result};
 
+use crate::pipeline::files::{decompress_whole, is_compressed};
+
 /// Where a chunk was not cut at a line's end, that end must come within so many bytes.
 pub(crate) const LINE_BYTES_MAX: u32 = 256 << 10;
+
+/// One task decompresses a whole object, if that and its text are within these bounds.
+pub(crate) const COMPRESSED_BYTES_MAX: u64 = 128 << 20;
+const TEXT_BYTES_MAX: u64 = 1 << 30;
 
 /// A piece of an object: about 16 MiB of a large one, and all of a smaller one.
 ///
@@ -20,7 +26,7 @@ pub struct Chunk {
     pub(crate) offset: u64,
     pub(crate) object_bytes: u64,
     pub(crate) bytes: Bytes,
-    /// The first bytes of the next chunk, unless that begins a record.
+    /// The first bytes of the next chunk, unless that begins a record. Of a compressed object, all later bytes.
     pub(crate) next_bytes: Bytes,
     pub(crate) realigned: OnceLock<Vec<u8>>,
 }
@@ -43,7 +49,7 @@ impl Chunk {
         self.offset
     }
 
-    /// Whether it is all of its object, as an image or a compressed file must be to be decoded.
+    /// Whether it is all of its object, as an image must be to be decoded.
     pub fn is_whole(&self) -> bool {
         self.offset == 0 && self.end() == self.object_bytes
     }
@@ -66,12 +72,13 @@ impl Chunk {
 
     /// Its whole lines in any encoding. Those of all chunks together are the object.
     ///
+    /// A compressed object cannot be split, so its first chunk has all of its lines.
+    ///
     /// # Errors
-    /// If the object is compressed, or a line of more than 256 KiB lies across a cut.
+    /// If a line of more than 256 KiB lies across a cut, or a compressed object exceeds 128 MiB or its text 1 GiB.
     pub fn line_bytes(&self) -> Result<&[u8]> {
-        if matches!(self.format, Format::Gzip | Format::Zstd | Format::Bzip2) {
-            let what = format!("it is compressed with {}, and has no lines", self.format.as_str());
-            return Err(self.bad_data(what, "put it uncompressed, or decode Chunk::bytes of a whole object"));
+        if is_compressed(self.format) {
+            return self.decompressed();
         }
         if self.format.is_text() || self.is_whole() {
             return Ok(&self.bytes);
@@ -80,6 +87,25 @@ impl Chunk {
         let start = if self.offset == 0 { 0 } else { self.first_line_end(&self.bytes, self.offset)? };
         let rest = &self.next_bytes[..self.first_line_end(&self.next_bytes, self.end())?];
         Ok(self.realigned.get_or_init(|| [&self.bytes[start..], rest].concat()))
+    }
+
+    fn decompressed(&self) -> Result<&[u8]> {
+        let too_large = || {
+            let what = format!("it is compressed with {}, and too large for one task's memory", self.format.as_str());
+            self.bad_data(what, "read it as a stream with Sources::lines in a pipeline, or put it uncompressed")
+        };
+        if self.object_bytes > COMPRESSED_BYTES_MAX {
+            return Err(too_large());
+        }
+        if self.offset == 0 && self.realigned.get().is_none() {
+            let whole = [&self.bytes[..], &self.next_bytes].concat().into();
+            let text = decompress_whole(&self.object, whole, TEXT_BYTES_MAX + 1)?;
+            if text.len() as u64 > TEXT_BYTES_MAX {
+                return Err(too_large());
+            }
+            self.realigned.get_or_init(|| text);
+        }
+        Ok(self.realigned.get().map_or(&[], Vec::as_slice))
     }
 
     /// The length of the first line of bytes that begin at `offset` in the object.
@@ -142,7 +168,7 @@ mod tests {
     fn what_has_no_lines_says_why() {
         let error = |chunk: &Chunk| chunk.text().unwrap_err().to_string();
         assert!(error(&cut_anywhere("one long line", 4)[0]).contains("no line ends"));
-        assert!(error(&Chunk::new("b/a.gz", &[0x1f, 0x8b, 8, 0][..])).contains("compressed with gzip"));
+        assert!(error(&Chunk::new("b/a.gz", &[0x1f, 0x8b, 8, 0][..])).contains("cannot be decompressed"));
         assert!(error(&Chunk::new("b/a.txt", &b"caf\xe9"[..])).contains("not UTF-8 near byte 3"));
     }
 }

@@ -87,10 +87,10 @@ pub(crate) struct Piece {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Content {
     Inline(Bytes),
-    /// With the next chunk, if a line may lie across the cut.
+    /// With the next chunk, if a line may lie across the cut. The first chunk of a compressed object has all others.
     Stored {
         chunk: ChunkRef,
-        next: Option<ChunkRef>,
+        next: Vec<ChunkRef>,
     },
 }
 

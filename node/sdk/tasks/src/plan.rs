@@ -15,7 +15,9 @@ use shoal_ports::{Planning, TableFile};
 use shoal_table_guard::TableGuard;
 use shoal_types::{ChunkId, Error, JobPlan, ObjectName, ProgramOutput, Result, StageId, StageInput, StagePlan, wire};
 
+use crate::chunk::COMPRESSED_BYTES_MAX;
 use crate::fragment::{Content, Fragment, Piece, Sink, Step};
+use crate::pipeline::files::is_compressed;
 use crate::request::{JobInput, RequestHead};
 use crate::run::take_record;
 use crate::stored_values::StoredValues;
@@ -236,7 +238,12 @@ pub(crate) fn pieces_of(file: &TableFile) -> Result<Vec<(Piece, u64)>> {
         return Ok(vec![(piece(0, Content::Inline(manifest.inline.clone().unwrap_or_default())), object_bytes)]);
     }
     let pieces = manifest.offsets().enumerate().map(|(at, (offset, chunk))| {
-        let next = manifest.chunks.get(at + 1).filter(|_| !format.is_text()).cloned();
+        let count = match is_compressed(format) {
+            true if at == 0 && object_bytes <= COMPRESSED_BYTES_MAX => usize::MAX,
+            true => 0,
+            false => usize::from(!format.is_text()),
+        };
+        let next = manifest.chunks[at + 1..].iter().take(count).cloned().collect();
         (piece(offset, Content::Stored { chunk: chunk.clone(), next }), u64::from(chunk.bytes))
     });
     Ok(pieces.collect())

@@ -130,7 +130,7 @@ impl<T> TaskRequest<T> {
     pub fn new<K: Task<Item = T>>(task: K, input: impl Input<K>) -> Result<Self> {
         let (input, lease) = Lease::capture(|| input.into_job_input());
         let input = input?;
-        let builds = if matches!(input, JobInput::Pipeline(_)) { BuildRule::ONE } else { BuildRule::Any };
+        let builds = BuildRule::ONE;
         let head = RequestHead { task: task.identity(), output: None, depth: 0, lease, builds, files_max: None };
         Ok(Self { head, input, results: PhantomData })
     }

@@ -110,6 +110,11 @@ impl FromIterator<Run> for Run {
 }
 
 impl Run {
+    /// Its first frame, which begins with a record.
+    pub(crate) fn first_frame(&self) -> Result<Bytes> {
+        self.0.front().map_or(Ok(Bytes::new()), |frame| frame.clone().read())
+    }
+
     /// The size of all its frames.
     pub(crate) fn bytes(&self) -> u64 {
         let size = |frame: &Frame| match frame {

@@ -1,6 +1,7 @@
 //! The options of a program that ships its code, and the fingerprint of its registry.
 
 use std::any::TypeId;
+use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::panic::Location;
 use std::path::PathBuf;
@@ -18,6 +19,7 @@ pub struct ShippingOptions {
     pub executables: Vec<PathBuf>,
     pub limits: WorkerLimits,
     pub also_in_process: bool,
+    pub variables: BTreeMap<String, String>,
     /// The number of registrations when `ship` returned; `None` if the program does not ship.
     shipped: Option<usize>,
 }
@@ -67,6 +69,13 @@ impl Tasks {
         self
     }
 
+    /// Sets an environment variable in each worker process. Its value is stored with the jobs and the actors.
+    #[must_use]
+    pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.shipping.variables.insert(name.into(), value.into());
+        self
+    }
+
     /// Lets this process run shipped tasks too. The limits of workers do not apply here, and a crash ends the program.
     #[must_use]
     pub fn also_in_process(mut self) -> Self {
@@ -89,7 +98,7 @@ impl Tasks {
             if self.shipping == ShippingOptions::default() {
                 return Ok(None);
             }
-            let what = "executable, worker_memory, task_timeout and also_in_process are options of shipped tasks";
+            let what = "executable, env, worker_memory, task_timeout and also_in_process are options of shipped tasks";
             return Err(Error::invalid(what, "begin main with: let tasks = shoal_mesh::ship(tasks);"));
         };
         if let Some(Registration { subject, place, .. }) = self.registrations.get(shipped) {

@@ -1,8 +1,10 @@
 mod each;
 mod ended_job;
 mod files;
+mod left_files;
 mod output;
 mod terms;
+mod variables;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -118,6 +120,10 @@ pub(crate) struct RunArgs {
     #[arg(short, long, value_name = "FILE")]
     file: Vec<PathBuf>,
 
+    /// A variable for the programs, with the value that it has here by default. Local programs inherit all.
+    #[arg(long, value_name = "NAME[=VALUE]")]
+    env: Vec<String>,
+
     /// How long one process may run, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 3600, value_parser = clap::value_parser!(u64).range(1..))]
     timeout: u64,
@@ -166,8 +172,10 @@ impl RunArgs {
         let commands: Vec<&str> = commands.into_iter().flatten().map(String::as_str).collect();
         let files = files::going_along(&commands, &self.file)?;
         self.terms.warn_of_unseen_files(&commands);
-        let request = self.request(&files)?;
-        let Some(client) = self.target.mesh_unless_local(self.local)? else {
+        let mut request = self.request(&files)?;
+        let mesh = self.target.mesh_unless_local(self.local)?;
+        request.env = variables::choose(&commands, &self.env, self.terms.inheritance(mesh.is_none()))?;
+        let Some(client) = mesh else {
             if let Some(name) = of_mesh.filter(|_| !matches!(self.target.mesh(ADD_LOCAL), Ok(None))) {
                 return Err(mesh_is_not_asked(&name));
             }
@@ -216,6 +224,7 @@ impl RunArgs {
             retries: self.retries,
             resume: self.resume,
             collect: self.collect.clone(),
+            return_files: self.output.is_none(),
             ..RunRequest::default()
         })
     }
@@ -229,7 +238,7 @@ impl RunArgs {
             }
             let mut output = Output::default();
             let received = Source::Peer(&mut submission).receive(&mut output).await;
-            self.conclude(received, &EndedJob::Mesh(failover, submission.job()), &output).await
+            self.conclude(received, &EndedJob::Mesh(failover, submission.job()), &mut output).await
         };
         match outcome.await {
             Err(SubmissionError::Peer(error @ ClientError::Shoal(Error::NotFound { .. }))) => {
@@ -252,7 +261,7 @@ impl RunArgs {
         let answer = peer.with_terms(self.job_terms(None).await?).submit(work, self.job_options(), stored).await?;
         let mut output = Output::default();
         let received = Source::Here(answer.updates).receive(&mut output).await;
-        self.conclude(received, &EndedJob::Here(peer, answer.job), &output).await.map_err(Failure::from)
+        self.conclude(received, &EndedJob::Here(peer, answer.job), &mut output).await.map_err(Failure::from)
     }
 
     /// Tells what the programs wrote to their standard error and reported, and what was written.
@@ -260,13 +269,15 @@ impl RunArgs {
         &self,
         received: Result<JobView, SubmissionError>,
         ended: &EndedJob<'_>,
-        output: &Output,
+        output: &mut Output,
     ) -> Result<(), SubmissionError> {
         let job = match ended.tell_logs_of_failure(received).await {
             Err(SubmissionError::Peer(ClientError::Shoal(error))) => return Err(self.with_better_hint(error).into()),
             received => received?,
         };
         let report = ended.tell_report(self.keep_going).await?;
+        let last = [&self.reduce, &self.map, &self.command].into_iter().flatten().next();
+        output.save_left_files(last.map_or("", String::as_str))?;
         if let Some(folder) = &self.output {
             output.tell(folder, &job, &report, self.json)?;
         }
@@ -307,6 +318,7 @@ pub(super) async fn print_result(
     let ended = EndedJob::Mesh(failover, submission.job());
     let job = ended.tell_logs_of_failure(received).await?;
     let report = ended.tell_report(true).await?;
+    output.save_left_files(&job.title)?;
     if let Some(folder) = output.folder() {
         output.tell(folder, &job, &report, is_json)?;
     }

@@ -180,7 +180,7 @@ impl From<StoredJobSpec> for JobSpec {
                     title,
                     task: front_end,
                     version: 0,
-                    builds: BuildRule::Any,
+                    builds: BuildRule::ONE,
                     request,
                 }))
             }

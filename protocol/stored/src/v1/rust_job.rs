@@ -14,7 +14,7 @@ pub(super) fn upgrade(front_end: &str, request: &Bytes, title: &str) -> Option<R
     let mut lines = front_end.split('\n');
     let (task, version) = lines.next()?.strip_prefix("task:")?.rsplit_once('@')?;
     let builds = match lines.next() {
-        None => BuildRule::Any,
+        None => BuildRule::ONE,
         Some("prefer") => BuildRule::Prefer(lines.map(str::to_owned).collect()),
         Some("shipped") => {
             // No peer runs a shipment that cannot be read.
@@ -40,7 +40,7 @@ mod tests {
     fn the_lines_of_a_front_end_become_fields() {
         let read = |front_end| upgrade(front_end, &Bytes::new(), "").map(|job| (job.task, job.version, job.builds));
         let only = BuildRule::Only(["only".to_owned(), "x@1".to_owned()].into());
-        assert_eq!(read("task:a@2@7"), Some(("a@2".into(), 7, BuildRule::Any)));
+        assert_eq!(read("task:a@2@7"), Some(("a@2".into(), 7, BuildRule::ONE)));
         assert_eq!(read("task:a@1\nprefer"), Some(("a".into(), 1, BuildRule::ONE)));
         assert_eq!(read("task:a@1\nonly\nonly\nx@1"), Some(("a".into(), 1, only)));
         let json = r#"{"id":"9c","program":"p","built_ms":1,"executables":[],"registry":2,"limits":{}}"#;

@@ -22,11 +22,8 @@ pub struct RustJob {
 }
 
 /// The builds that may run a job.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BuildRule {
-    /// Every peer that has the task's name and version.
-    #[default]
-    Any,
     /// These builds if one of them has the task, and otherwise one other. The empty set stands for the submitter's
     /// build. The peer that takes the job replaces this by [`BuildRule::Only`].
     Prefer(BTreeSet<String>),
@@ -35,13 +32,18 @@ pub enum BuildRule {
     Shipped(Arc<Shipment>),
 }
 
+impl Default for BuildRule {
+    fn default() -> Self {
+        Self::ONE
+    }
+}
+
 impl BuildRule {
     /// One build: the submitter's, if that has the task.
     pub const ONE: Self = Self::Prefer(BTreeSet::new());
 
     pub fn admits(&self, build: &str) -> bool {
         match self {
-            Self::Any => true,
             Self::Prefer(builds) | Self::Only(builds) => builds.contains(build),
             Self::Shipped(_) => false,
         }
@@ -50,7 +52,7 @@ impl BuildRule {
     pub fn shipment(&self) -> Option<&Arc<Shipment>> {
         match self {
             Self::Shipped(shipment) => Some(shipment),
-            Self::Any | Self::Prefer(_) | Self::Only(_) => None,
+            Self::Prefer(_) | Self::Only(_) => None,
         }
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! The records of jobs and actors store these types.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{ChunkId, ChunkRef, Error, Result};
@@ -9,7 +11,7 @@ use crate::{ChunkId, ChunkRef, Error, Result};
 /// One build of a program, with an executable for each platform.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shipment {
-    /// A hash of the executables, the registry and the limits, in hex digits. It does not depend on the chunks.
+    /// A hash of the executables, the registry, the limits and the variables, in hex digits. It does not depend on the chunks.
     pub id: String,
     /// The program's file name, for messages.
     pub program: String,
@@ -19,6 +21,9 @@ pub struct Shipment {
     /// The [`RegistryFingerprint::names`] of the submitter.
     pub registry: u64,
     pub limits: WorkerLimits,
+    /// The environment variables of its workers.
+    #[serde(default)]
+    pub variables: BTreeMap<String, String>,
 }
 
 /// A file that a peer can start as a worker.

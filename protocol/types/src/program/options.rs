@@ -73,6 +73,19 @@ impl ProgramJob {
         if self.options.resumes && self.output.as_ref().is_some_and(|output| output.overwrites) {
             return refuse("--resume keeps the output that is there, and --overwrite removes it", "give one of them");
         }
+        let is_name = |name: &str| {
+            name.starts_with(|first: char| !first.is_ascii_digit())
+                && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+        };
+        if let Some((name, _)) =
+            self.variables.iter().find(|(name, value)| !is_name(name) || value.iter().any(|it| it.contains('\0')))
+        {
+            let hint = "a name has letters, digits and underscores, and a value has no NUL";
+            return refuse(&format!("the variable {name:?} cannot be passed to a shell"), hint);
+        }
+        if self.returns_files && self.output.is_some() {
+            return refuse("files are returned only with an output that is not stored", "use collect");
+        }
         match &self.options.collect {
             Some(folder) if folder != "." && !ProgramFile::fits(folder) => refuse(
                 &format!("'{folder}' is not a folder in the working directory of a process"),

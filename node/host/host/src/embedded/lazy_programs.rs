@@ -32,7 +32,11 @@ impl LazyPrograms {
     }
 
     fn get(&self) -> &Result<Arc<dyn Programs>> {
-        self.programs.get_or_init(|| programs(&self.dir, ProgramOffer::of_user(self.memory_bytes)))
+        self.programs.get_or_init(|| {
+            let mut offer = ProgramOffer::of_user(self.memory_bytes);
+            offer.container_bytes = shoal_mesh::host::container_memory_bytes();
+            programs(&self.dir, offer)
+        })
     }
 
     fn start<T: Send + 'static>(

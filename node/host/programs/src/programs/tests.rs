@@ -171,6 +171,23 @@ async fn who_wants_more_than_it_may_have_is_ended_and_told_which_option_gives_mo
     machine.is_clean().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_largest_program_is_ended_before_all_together_fill_their_container() {
+    let dir = tempfile::tempdir().unwrap();
+    let own_bytes = crate::memory::resident_sum(&[rustix::process::getpid()]);
+    let offer = ProgramOffer { container_bytes: Some(2 * own_bytes + (400 << 20)), ..ProgramOffer::default() };
+    let machine = Here { programs: LocalPrograms::new(&dir.path().join("programs"), offer).unwrap(), dir };
+    let done = machine.dir.path().join("done");
+    let small = program(&format!("until [ -e {} ]; do sleep 0.1; done; echo whole", done.display()));
+    let large = async {
+        let ended = machine.run(program("tail -n 1 /dev/zero"), "").await;
+        fs::write(&done, "").unwrap();
+        ended.unwrap_err().to_string()
+    };
+    let (small, large) = tokio::join!(machine.run(small, ""), large);
+    assert!(small.unwrap() == "whole\n" && large.contains("the memory of their container"), "{large}");
+}
+
 fn is_alive(pid: &str) -> bool {
     let stat = fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
     !stat.is_empty() && !stat.contains(") Z ")

@@ -99,7 +99,7 @@ impl WorkerSpec<'_> {
             command: format!("export {PID_VARIABLE}=$$; exec '{path}' \"$(printf '{UNREADABLE_ARGUMENT}')\""),
             files: Vec::new(),
             limits: ProgramLimits { memory_bytes: self.memory_bytes_max, ..ProgramLimits::default() },
-            environment: Vec::new(),
+            environment: self.setup.shipment.variables.clone().into_iter().collect(),
             role: "worker".into(),
             reads: String::new(),
         }

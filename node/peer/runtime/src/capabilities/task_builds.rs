@@ -47,8 +47,7 @@ impl KnownCapabilities {
         let JobWork::Rust(job) = work else { return };
         let task = Capability::task_of(job);
         let mut preferred = match &job.builds {
-            BuildRule::Any if self.own.contains(&Capability::one_build()) => BTreeSet::new(),
-            BuildRule::Any | BuildRule::Only(_) | BuildRule::Shipped(_) => return,
+            BuildRule::Only(_) | BuildRule::Shipped(_) => return,
             BuildRule::Prefer(builds) => builds.clone(),
         };
         preferred.insert(self.own.build().to_owned());

@@ -32,7 +32,7 @@ type PackedExecutable = (Executable, Vec<Bytes>);
 pub fn pack(tasks: &Tasks) -> Result<Option<PackedShipment>> {
     let Some(options) = tasks.shipping_options()? else { return Ok(None) };
     let registry = tasks.registry_fingerprint();
-    let mut packed = pack_given(&options.executables)?;
+    let mut packed = pack_given(&options.executables, tasks.given_build_name())?;
     let path = std::env::current_exe().unwrap_or_default();
     // On Linux this is the file that runs, even if a new build has replaced it.
     let running = if cfg!(target_os = "linux") { Path::new("/proc/self/exe") } else { &path };
@@ -46,7 +46,7 @@ pub fn pack(tasks: &Tasks) -> Result<Option<PackedShipment>> {
     }
     packed.sort_by_key(|(executable, _)| executable.hash);
     let (executables, pieces): (Vec<_>, Vec<_>) = packed.into_iter().unzip();
-    let id = blake3::hash(&wire::encode(&(&executables, registry.names, options.limits))?);
+    let id = blake3::hash(&wire::encode(&(&executables, registry.names, options.limits, &options.variables))?);
     let shipment = Shipment {
         id: id.to_hex()[..ID_DIGITS].to_owned(),
         program: path.file_stem().unwrap_or_default().to_string_lossy().trim_end_matches(" (deleted)").to_owned(),
@@ -54,6 +54,7 @@ pub fn pack(tasks: &Tasks) -> Result<Option<PackedShipment>> {
         executables,
         registry: registry.names,
         limits: options.limits,
+        variables: options.variables.clone(),
     };
     Ok(Some(PackedShipment { shipment, pieces }))
 }
@@ -66,11 +67,11 @@ pub fn unpack_piece(content: &[u8]) -> Result<Vec<u8>> {
 }
 
 /// Packs the files of [`Tasks::executable`].
-fn pack_given(paths: &[impl AsRef<Path>]) -> Result<Vec<PackedExecutable>> {
+fn pack_given(paths: &[impl AsRef<Path>], build_name: Option<&str>) -> Result<Vec<PackedExecutable>> {
     let mut packed: Vec<PackedExecutable> = Vec::new();
     for path in paths.iter().map(AsRef::as_ref) {
         let file = File::open(path).map_err(|error| unreadable(path, &error))?;
-        staleness::check_up_to_date(path)?;
+        staleness::check_up_to_date(path, build_name)?;
         let (executable, pieces) = pack_file(file, path, None)?;
         let platform = describe(&executable.platform);
         if packed.iter().any(|(earlier, _)| describe(&earlier.platform) == platform) {

@@ -13,7 +13,7 @@ mod spawner;
 use shoal_types::{PeerId, PeerInfo};
 
 pub(crate) use clock::SystemClock;
-pub use machine::{HOST_NAME_VAR, cores, host_name, machine, memory_bytes};
+pub use machine::{HOST_NAME_VAR, container_memory_bytes, cores, host_name, machine, memory_bytes};
 pub(crate) use os::{raise_open_files_limit, user_data_dir};
 pub(crate) use process::process_usage;
 pub use rng::OsRng;

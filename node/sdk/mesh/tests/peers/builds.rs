@@ -62,17 +62,17 @@ async fn a_pipeline_runs_one_build_whoever_submits_it() {
 }
 
 #[tokio::test]
-async fn a_function_mixes_builds_with_a_warning_unless_that_is_forbidden() {
+async fn a_function_runs_on_one_build_unless_it_names_several() {
     let builders = [peer(program::<1>()), guest(program::<2>()), guest(program::<3>().one_build())];
     let [old, new, strict] = mesh_of(builders).await;
     let submit = || new.submit(EDITION, [(); 12]);
-    let (mixed, warnings) = outcome(&new, submit()).await;
-    assert!(mixed.len() > 1, "{mixed:?}");
-    assert_eq!(warnings.iter().filter(|warning| warning.contains("may mix builds")).count(), 3, "{warnings:?}");
+    let (editions, warnings) = outcome(&new, submit()).await;
+    assert_eq!(editions, [2]);
+    assert_eq!(warnings.iter().filter(|warning| warning.contains("left out build")).count(), 2, "{warnings:?}");
     assert_eq!(outcome(&new, submit().one_build()).await.0, [2]);
     assert_eq!(outcome(&new, submit().builds(["v1", "v3"])).await.0, [1, 3]);
     assert_eq!(strict.run(EDITION, [(); 12]).await.unwrap(), [3; 12]);
-    assert_eq!(outcome(&new, new.submit(NESTED, [(); 2]).one_build()).await.0, [2]);
+    assert_eq!(outcome(&new, new.submit(NESTED, [(); 2])).await.0, [2]);
 
     let repeat = async |mesh: &Mesh| mesh.submit(EDITION, [()]).one_build().detached().request_id("once").await;
     assert_eq!(repeat(&old).await.unwrap().id(), repeat(&new).await.unwrap().id());

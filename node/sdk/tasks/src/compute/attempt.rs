@@ -25,6 +25,7 @@ use crate::chunk::LINE_BYTES_MAX;
 use crate::encoding::decode;
 use crate::fragment::{Content, Fragment, Piece, Sink, Step, TaskScope, answer_header};
 use crate::output::Output;
+use crate::pipeline::files::is_compressed;
 use crate::pipeline::step::{Action, PipelineInput, PipelineStep};
 use crate::run::{FrameStore, Run, RunReader};
 use crate::task::TaskIdentity;
@@ -303,12 +304,14 @@ impl Attempt {
 async fn read_chunk(io: Arc<dyn TaskIo>, piece: Piece) -> Result<(Chunk, bool)> {
     let Piece { object, format, offset, object_bytes, content } = piece;
     let ((bytes, is_local), next) = match content {
-        Content::Inline(bytes) => ((bytes, true), None),
+        Content::Inline(bytes) => ((bytes, true), Vec::new()),
         Content::Stored { chunk, next } => (io.read_chunk(chunk.id, None).await?, next),
     };
-    let next_bytes = match next {
-        Some(next) => io.read_chunk(next.id, Some((0, next.bytes.min(LINE_BYTES_MAX)))).await?.0,
-        None => Bytes::new(),
-    };
+    let mut next_bytes = Vec::new();
+    for next in next {
+        let range = (!is_compressed(format)).then_some((0, next.bytes.min(LINE_BYTES_MAX)));
+        next_bytes.extend_from_slice(&io.read_chunk(next.id, range).await?.0);
+    }
+    let next_bytes = next_bytes.into();
     Ok((Chunk { object, format, offset, object_bytes, bytes, next_bytes, realigned: OnceLock::new() }, is_local))
 }

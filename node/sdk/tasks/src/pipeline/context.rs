@@ -32,8 +32,8 @@ pub(crate) struct TaskContext {
     pub(crate) buckets: u32,
     /// The serialized size of the rows that an operator may hold in memory. It is the same on every peer.
     pub(crate) working_bytes: u64,
-    /// The task's partition of each side of the shuffle that it reads.
-    pub(crate) sides: Cell<Vec<Run>>,
+    /// The task's partition of each side of the shuffle that it reads, as one run from each producer.
+    pub(crate) sides: Cell<Vec<Vec<Run>>>,
     /// The boundaries of the partitions of the sort that it feeds.
     pub(crate) splitters: Run,
     pub(crate) state: TaskState,
@@ -67,7 +67,7 @@ impl TaskContext {
 
     /// Takes the input of a shuffle that has one side.
     pub(crate) fn take_input(&self) -> Run {
-        self.sides.take().into_iter().collect()
+        self.sides.take().into_iter().flatten().collect()
     }
 
     /// Sets the phrase, such as `on 'a.csv'`, that locates a later failure of the user's code.

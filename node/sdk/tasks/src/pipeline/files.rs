@@ -26,6 +26,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use shoal_types::{Result, wire};
 
+pub(crate) use self::compression::{decompress_whole, is_compressed};
 pub(super) use self::csv::{CsvRows, QUERY_NULL};
 pub use self::input_file::InputFile;
 use self::input_file::ReadChunk;

@@ -1,3 +1,5 @@
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_types::{
@@ -64,6 +66,11 @@ pub struct RunRequest {
     pub collect: Option<String>,
     /// Each character in `each` stands for one byte.
     pub each_latin1: bool,
+    /// Variables for the processes. One that is `null` must be set on the peer.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, Option<String>>,
+    /// The answer also has the files that the processes leave, as `/PROCESS/PATH`.
+    pub return_files: bool,
 }
 
 /// How `map` gets its input.
@@ -177,6 +184,8 @@ impl RunRequest {
             output: self.output.map(|folder| ProgramOutput { folder, overwrites, ending }),
             task_memory_bytes: self.task_memory.unwrap_or(Query::TASK_MEMORY_BYTES),
             options,
+            variables: self.env,
+            returns_files: self.return_files,
         })
     }
 }

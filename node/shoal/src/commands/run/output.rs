@@ -8,6 +8,7 @@ use shoal_cli::{stdout, units};
 use shoal_gateway::view::{JobView, RunReport};
 use shoal_types::Error;
 
+use super::left_files::LeftFiles;
 use crate::commands::sql::source::Receiver;
 
 /// The objects or files that were written.
@@ -17,6 +18,7 @@ pub(super) struct Output {
     /// Whether the answer lists what was written, and is not the output itself.
     is_written: bool,
     has_printed: bool,
+    left_files: LeftFiles,
 }
 
 #[derive(Debug, Serialize)]
@@ -49,7 +51,12 @@ impl Receiver for Output {
         if !self.is_written {
             let data = rows.column(1).as_binary_opt::<i32>().ok_or_else(strange)?;
             self.has_printed |= rows.num_rows() > 0;
-            return data.iter().flatten().try_for_each(stdout::bytes);
+            for (name, piece) in names.iter().flatten().zip(data.iter().flatten()) {
+                if !self.left_files.receive(name, piece)? {
+                    stdout::bytes(piece)?;
+                }
+            }
+            return Ok(());
         }
         let bytes = rows.column(1).as_primitive_opt::<Int64Type>().ok_or_else(strange)?;
         let written =
@@ -65,6 +72,11 @@ impl Receiver for Output {
 }
 
 impl Output {
+    /// Saves the files that the processes of `command` have left.
+    pub(super) fn save_left_files(&mut self, command: &str) -> Result<(), Failure> {
+        std::mem::take(&mut self.left_files).save(command)
+    }
+
     /// The folder that holds all that was written; `None` if the output was printed.
     pub(super) fn folder(&self) -> Option<&str> {
         let first = self.objects.first().map_or("", |object| object.name.as_str());

@@ -8,6 +8,7 @@ use shoal_cli::units;
 use shoal_types::{JobTerms, ProgramNeeds};
 
 use super::files::staying_behind;
+use super::variables::Inheritance;
 use crate::commands::packages::{Retention, store_packages};
 
 #[derive(Debug, Args)]
@@ -49,6 +50,14 @@ impl TermFlags {
                 tell(&format!("warning: --reuse does not see changes of '{path}', which does not go along\n"));
                 tell("hint: send it with --file and leave out its folder in the command, or give a --reuse-version\n");
             }
+        }
+    }
+
+    pub(super) fn inheritance(&self, is_local: bool) -> Inheritance {
+        match is_local && !self.reuse {
+            true if self.packages.is_empty() => Inheritance::All,
+            true => Inheritance::AllButPython,
+            false => Inheritance::None,
         }
     }
 

@@ -52,6 +52,7 @@ impl OfferArgs {
         }
         offer.passed_variables.clone_from(&self.pass_env);
         offer.memory_bytes = self.program_memory.unwrap_or(memory_bytes);
+        offer.container_bytes = shoal_mesh::host::container_memory_bytes();
         offer.cache_dir = std::path::absolute(home.dir().join(CACHE_DIR)).ok();
         Ok(offer)
     }

@@ -130,11 +130,15 @@ impl Planner {
 impl ProgramRequest<'_> {
     /// The plan from the input to the output.
     fn steps(self, input: MapInput, reducers: usize) -> DfResult<Arc<dyn ExecutionPlan>> {
-        let MapInput { leaf, feed, names, report, .. } = input;
+        let MapInput { leaf, feed, names, report, record, .. } = input;
         if feed == ProgramFeed::Rows {
             return Ok(self.map_rows().over(leaf));
         }
-        let map = ProgramStep { planner_report: report, ..self.step(ProgramRole::Map, &self.job.map, feed) };
+        let map = ProgramStep {
+            planner_report: report,
+            input_record: record,
+            ..self.step(ProgramRole::Map, &self.job.map, feed)
+        };
         let Some(reduce) = &self.job.reduce else {
             return Ok(self.last(map, StepOutput::Pieces(names)).over(leaf));
         };
@@ -169,6 +173,9 @@ impl ProgramRequest<'_> {
             retries: self.job.options.retries,
             keeps_going: self.job.options.keeps_going,
             collect: None,
+            returns_files: false,
+            variables: self.job.variables.clone(),
+            input_record: None,
             publishes_early: false,
             planner_report: ProgramReport::default(),
             source: self.source.into(),
@@ -178,7 +185,14 @@ impl ProgramRequest<'_> {
     /// The step that gives the output of the job, and the works that store it.
     fn last(self, step: ProgramStep, output: StepOutput) -> ProgramChain {
         let (collect, publishes_early) = (self.job.options.collect.clone(), self.job.publishes_early());
-        let mut works = vec![ProgramWork::Program(Box::new(ProgramStep { output, collect, publishes_early, ..step }))];
+        let returns_files = self.job.returns_files;
+        let mut works = vec![ProgramWork::Program(Box::new(ProgramStep {
+            output,
+            collect,
+            returns_files,
+            publishes_early,
+            ..step
+        }))];
         if let Some(output) = &self.job.output {
             let folder = output.folder.clone();
             match publishes_early {

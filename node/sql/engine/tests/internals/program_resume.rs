@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use shoal_engine::internals::{ExistingOutput, split_output};
 
 fn existing(names: &[&str]) -> ExistingOutput {
-    ExistingOutput { folder: "out/".into(), names: names.iter().map(|name| (*name).to_owned()).collect() }
+    ExistingOutput { folder: "out/".into(), names: names.iter().map(|name| (*name).to_owned()).collect(), record: None }
 }
 
 #[test]

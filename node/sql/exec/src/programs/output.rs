@@ -10,8 +10,8 @@ use futures::TryStreamExt;
 use shoal_arrow::error::external;
 use shoal_types::{Manifest, ProgramOutput, wire};
 
-use super::ProgramRunner;
 use super::pieces::{Out, PieceReader, channel, column, send};
+use super::{ProgramRunner, ProgramStep};
 
 /// Columns `object` and `manifest`.
 pub(super) fn stored_schema() -> SchemaRef {
@@ -107,6 +107,7 @@ async fn store_object(
 
 fn published(folder: &str, objects: &[(String, Manifest)]) -> DfResult<RecordBatch> {
     let folder = folder.trim_end_matches('/');
+    let objects: Vec<_> = objects.iter().filter(|(name, _)| !name.starts_with(ProgramStep::INPUT_RECORD)).collect();
     let names = StringArray::from_iter_values(objects.iter().map(|(name, _)| format!("{folder}/{name}")));
     let bytes = Int64Array::from_iter_values(objects.iter().map(|(_, manifest)| manifest.bytes.cast_signed()));
     Ok(RecordBatch::try_new(published_schema(), vec![column(names), column(bytes)])?)

@@ -34,14 +34,16 @@ impl ProgramRunner {
         // In the form of Hadoop's, with the job in it: programs name files by them.
         let id = format!("{}_{:04}_{kind}_{:06}", task.job, task.stage.0, task.partition);
         let set = |name: &str, value: String| (name.to_owned(), value);
-        let mut environment = vec![
+        let passed = step.variables.iter().filter_map(|(name, value)| Some(set(name, value.clone()?)));
+        let mut environment: Vec<_> = passed.collect();
+        environment.extend([
             set("SHOAL_JOB", task.job.to_string()),
             set("mapreduce_job_id", task.job.to_string()),
             set("mapreduce_task_id", format!("task_{id}")),
             set("mapreduce_task_attempt_id", format!("attempt_{id}_{}", self.output.attempt)),
             set("mapreduce_task_partition", partition.to_string()),
             set("mapreduce_task_ismap", (step.role != ProgramRole::Reduce).to_string()),
-        ];
+        ]);
         if matches!(step.feed, ProgramFeed::Lines { .. } | ProgramFeed::Objects) {
             environment.extend(["mapreduce_map_input_file", "map_input_file"].map(|name| set(name, reads.into())));
         }

@@ -1,5 +1,7 @@
 //! What a plan says about a program: its command, its input and its output.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_types::{ProgramFile, ProgramLimits, ProgramOutput, ProgramReport};
@@ -40,12 +42,22 @@ pub struct ProgramStep {
     pub retries: u32,
     pub keeps_going: bool,
     pub collect: Option<String>,
+    /// Without `collect`: whether the files that a process leaves are output. Otherwise they fail the job.
+    pub returns_files: bool,
+    pub variables: BTreeMap<String, Option<String>>,
+    /// The name and the content of a hidden object that tells a later `--resume` what the input was.
+    pub input_record: Option<(String, Bytes)>,
     /// Whether the output of each process is published as soon as that has ended.
     pub publishes_early: bool,
     /// What the planner has to report. The first task passes it on.
     pub planner_report: ProgramReport,
     /// The bucket that the job reads, whose purges remove its kept results: `*` for several, and empty for none.
     pub source: String,
+}
+
+impl ProgramStep {
+    /// How the name of an [`input_record`](Self::input_record) begins.
+    pub const INPUT_RECORD: &str = ".shoal-inputs-";
 }
 
 /// What a program does in its job.

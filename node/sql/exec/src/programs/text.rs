@@ -6,7 +6,7 @@ use datafusion::execution::SendableRecordBatchStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_arrow::error::external;
 use shoal_ports::{ByteStream, Launch, ProgramEvent};
-use shoal_types::{ProgramReport, ResultKey};
+use shoal_types::{Error, ProgramReport, ResultKey};
 
 use super::line_end::LineEnd;
 use super::pieces::{Out, PieceReader, PieceWriter, channel};
@@ -33,6 +33,11 @@ pub(super) async fn run(
     };
     let report = if partition == 0 { step.planner_report.clone() } else { ProgramReport::default() };
     let mut task = ProgramTask { step, runner, partition, processes: 0, sink, report, kept };
+    if let Some((name, content)) = step.input_record.as_ref().filter(|_| partition == 0) {
+        task.sink.begin(name).await?;
+        task.sink.push(content).await?;
+        task.sink.end_process(step.publishes_early).await?;
+    }
     match &step.feed {
         ProgramFeed::Records => task.over_records(input).await?,
         ProgramFeed::Arguments(template) => task.over_arguments(template, PieceReader::new(input)).await?,
@@ -125,12 +130,13 @@ impl ProgramTask<'_> {
         launch.retries = self.step.retries;
         launch.holds_output = self.step.keeps_going;
         launch.collect.clone_from(&self.step.collect);
+        launch.returns_files = true;
         launch
     }
 
     /// Runs one process over `object`, unless its result is kept, and passes on all that it makes.
     async fn run_process(&mut self, mut launch: Launch, object: &str, input: ByteStream) -> DfResult<()> {
-        launch.script = judge_each_command(&launch.script);
+        launch.script = require_variables(self.step) + &judge_each_command(&launch.script);
         let (programs, io) = (self.runner.programs()?, self.runner.io.clone());
         let Some(kept) = &mut self.kept else {
             return self.pass_on(programs.launch(launch, io, input), object, None).await;
@@ -167,7 +173,14 @@ impl ProgramTask<'_> {
                 }
             }
             match event {
-                ProgramEvent::File { path, bytes } => self.sink.push_file(&name, &path, &bytes).await?,
+                ProgramEvent::File { path, bytes } if self.step.collect.is_some() => {
+                    self.sink.push_file(&name, &path, &bytes).await?;
+                }
+                ProgramEvent::File { path, bytes } if self.step.returns_files => {
+                    self.sink.begin(&format!("/{}-{}/{path}", self.partition, self.processes)).await?;
+                    self.sink.push(&bytes).await?;
+                }
+                ProgramEvent::File { path, .. } => return Err(external(file_would_be_lost(self.step, &path))),
                 ProgramEvent::Output(bytes) => {
                     end.push(&bytes);
                     self.sink.begin(&name).await?;
@@ -201,6 +214,24 @@ impl ProgramTask<'_> {
             TextSink::Pieces(_, names) => names.of(object, self.partition, self.processes),
         }
     }
+}
+
+/// Returns commands that end the shell if the peer lacks a variable that the job needs from it.
+fn require_variables(step: &ProgramStep) -> String {
+    let required = step.variables.iter().filter(|(_, value)| value.is_none());
+    let check = |(name, _)| {
+        format!(": \"${{{name}?is set only where the job was submitted, so pass it with --env {name}}}\"; ")
+    };
+    required.map(check).collect()
+}
+
+fn file_would_be_lost(step: &ProgramStep, path: &str) -> Error {
+    let remedy = match step.output {
+        StepOutput::Records => "only the last step can keep files",
+        _ => "to keep it with the output, add: --output FOLDER --collect .",
+    };
+    let what = format!("{} '{}' has left the file '{path}', which would be deleted", step.role.as_str(), step.command);
+    Error::invalid(what, format!("write temporary files to $TMPDIR, or remove them; {remedy}"))
 }
 
 /// The key of a process's result. Variables that name its job or task are left out, but for a reducer's number.

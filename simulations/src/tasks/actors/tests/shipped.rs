@@ -172,6 +172,7 @@ impl<const BUILD: u8> Program<BUILD> {
             ExecutablePlatform { system: "linux".into(), processor: "any".into(), loader: None, glibc: None };
         let chunks = executable.chunks.clone();
         let shipment = Arc::new(Shipment {
+            variables: std::collections::BTreeMap::new(),
             id: BUILD.to_string(),
             program: "log".into(),
             built_ms: BUILD.into(),

@@ -12,7 +12,7 @@ const NOT_SHIPPED: &str = "the peers of shoal up run none of this program's task
                            --allow-exec, and begin main with: let tasks = shoal_mesh::ship(tasks);";
 
 impl CoordinatorState {
-    /// Notes the peers that are left out for their build, or that the job may mix builds.
+    /// Notes the peers that are left out for their build.
     pub(super) fn warn_of_builds(&mut self) {
         let Some(job) = self.work.as_rust() else { return };
         let (task, known) = (Capability::task_of(job), &self.jobs.capabilities);
@@ -21,18 +21,11 @@ impl CoordinatorState {
             known.warn_once(NOT_SHIPPED);
             self.planning_report.warn(NOT_SHIPPED);
         }
+        let BuildRule::Only(builds) = &job.builds else { return };
         let by_build = self.jobs.capabilities.peers_by_build(&task);
-        for (build, peers) in &by_build {
-            let described = || self.describe_build(build, peers.keys());
-            let warning = match &job.builds {
-                BuildRule::Any if by_build.len() > 1 => {
-                    format!("{task} may mix builds, which Tasks::one_build forbids; one is {}", described())
-                }
-                BuildRule::Only(builds) if !builds.contains(build) => {
-                    format!("left out {}: {task} runs on build {}", described(), list(builds))
-                }
-                BuildRule::Any | BuildRule::Prefer(_) | BuildRule::Only(_) | BuildRule::Shipped(_) => continue,
-            };
+        for (build, peers) in by_build.iter().filter(|(build, _)| !builds.contains(*build)) {
+            let described = self.describe_build(build, peers.keys());
+            let warning = format!("left out {described}: {task} runs on build {}", list(builds));
             self.jobs.capabilities.warn_once(&warning);
             self.planning_report.warn(&warning);
         }

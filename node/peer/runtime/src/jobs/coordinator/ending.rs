@@ -25,6 +25,8 @@ impl CoordinatorState {
             _ if is_superseded(&error) => self.stand_down(),
             _ if self.may_have_written(&error) => self.settle(error),
             Error::Cancelled => self.end(JobState::Cancelled, Some(error), None),
+            // Its program may be only cut off. That one submits it again after this error.
+            Error::Unreachable { .. } if self.record.is_abandoned => self.end(JobState::Cancelled, Some(error), None),
             // The planner of the whole query learns from the failure of a part.
             _ if matches!(self.origin, JobOrigin::Subquery { .. }) => {
                 self.end(JobState::Failed(error.clone().for_users()), Some(error), None);
@@ -46,6 +48,10 @@ impl CoordinatorState {
         let now_ms = self.jobs.ports.clock.wall_ms();
         let mut details = self.details();
         details.summary.stages.iter_mut().for_each(|stage| stage.running = 0);
+        if failure.is_none() {
+            // An output that was lost after its use is not made again.
+            details.summary.stages.iter_mut().for_each(|stage| stage.done = stage.tasks);
+        }
         details.summary.fingerprint = failure.is_none().then_some(self.delivery.fingerprint);
         details.summary.events.push((now_ms, JobEvent::Ended { state: state.clone() }));
         details.summary.events.truncate(JobSummary::EVENTS_MAX);

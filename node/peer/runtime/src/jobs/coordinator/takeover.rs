@@ -81,7 +81,12 @@ impl Jobs {
         if verdict.is_none() && self.is_left_to_its_version(&record) {
             return Err(self.not_ready("the job waits for a peer of the version that planned it"));
         }
-        let verdict = match (verdict, self.verdict(&record)) {
+        // A Rust program coordinates its own jobs, so nobody is left to wait for this one.
+        let is_abandoned = !record.options.is_detached && record.work().is_some_and(|work| work.as_rust().is_some());
+        record.is_abandoned |= is_abandoned;
+        let why = "the job was cancelled, because it is not detached and the program that waited for it was gone";
+        let abandoned = is_abandoned.then(|| Error::Unreachable { peer: record.coordinator, why: why.into() });
+        let verdict = match (verdict.or(abandoned), self.verdict(&record)) {
             (None, Some(_))
                 if matches!(record.progress, JobProgress::Planning { .. })
                     && !self.has_died(record.coordinator, record.job).await =>

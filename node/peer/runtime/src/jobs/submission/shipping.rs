@@ -73,7 +73,7 @@ impl Jobs {
         if let JobWork::Rust(job) = work
             && self.own_shipment.get().is_some()
             && self.capabilities.own.contains(&Capability::task_of(job))
-            && [BuildRule::Any, BuildRule::ONE].contains(&job.builds)
+            && job.builds == BuildRule::ONE
         {
             let has_hosts = self.has_seen_stock_member() || self.has_guest_with_workers().await;
             let shipment = if has_hosts { self.store_own_shipment().await? } else { None };

@@ -11,7 +11,9 @@ use super::*;
 const NATIVE: &str = "/bin/true";
 
 fn shipping(paths: &[&Path]) -> Tasks {
-    paths.iter().fold(Tasks::new().into_shipped(), Tasks::executable)
+    paths
+        .iter()
+        .fold(Tasks::new().build_name(std::process::id().to_string() + " of a test").into_shipped(), Tasks::executable)
 }
 
 fn packed(tasks: &Tasks) -> PackedShipment {
@@ -41,6 +43,14 @@ fn an_executable_still_runs_without_its_debug_information() {
 }
 
 #[test]
+fn an_executable_without_sources_needs_a_build_name_that_it_contains() {
+    let unnamed = Tasks::new().into_shipped().executable(NATIVE);
+    assert!(pack(&unnamed).err().unwrap().hint().contains("build_name"));
+    assert!(pack(&unnamed.clone().build_name("a commit of the tests")).err().unwrap().to_string().contains("lacks"));
+    assert!(pack(&unnamed.build_name("GLIBC_")).is_ok());
+}
+
+#[test]
 fn the_id_follows_the_files_and_the_limits() {
     let dir = TempDir::new().unwrap();
     let mac = dir.path().join("mac");
@@ -50,6 +60,7 @@ fn the_id_follows_the_files_and_the_limits() {
     assert_eq!(id(shipping(&[native, &mac])), id(shipping(&[&mac, native])));
     assert_ne!(id(shipping(&[native])), id(shipping(&[native, &mac])));
     assert_ne!(id(shipping(&[native])), id(shipping(&[native]).worker_memory(1 << 30)));
+    assert_ne!(id(shipping(&[native])), id(shipping(&[native]).env("TAX", "19")));
     let both = packed(&shipping(&[&mac, native])).shipment;
     assert_eq!(executable_for_this_machine(&both).unwrap().platform.system, "linux");
 }

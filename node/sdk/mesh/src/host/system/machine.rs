@@ -16,13 +16,21 @@ pub fn memory_bytes() -> u64 {
     if cfg!(not(target_os = "linux")) {
         return os::physical_memory_bytes().unwrap_or(u64::MAX);
     }
+    container_memory_bytes().unwrap_or_else(total_memory_bytes)
+}
+
+/// The memory limit of this process's control group, if it is no more than the machine has.
+pub fn container_memory_bytes() -> Option<u64> {
+    cgroup::memory_limit(Path::new("/")).filter(|limit| *limit <= total_memory_bytes())
+}
+
+fn total_memory_bytes() -> u64 {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
     // A container may show its own share there.
     let meminfo = text("/proc/meminfo");
     let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:")?.trim().strip_suffix(" kB"));
     let total = total.and_then(|kib| kib.trim().parse::<u64>().ok()).map(|kib| kib << 10);
-    let total = total.or_else(os::physical_memory_bytes).unwrap_or(u64::MAX);
-    cgroup::memory_limit(Path::new("/")).map_or(total, |limit| limit.min(total))
+    total.or_else(os::physical_memory_bytes).unwrap_or(u64::MAX)
 }
 
 /// The variable by which the peers of a benchmark pass for machines of their own.

@@ -78,7 +78,7 @@ impl Attempt {
         let mut next_input = 0;
         for count in order.sides {
             let runs = self.fetch_inputs(next_input..next_input + count, partition, &context.scratch).await?;
-            context.sides.get_mut().push(runs.into_iter().collect());
+            context.sides.get_mut().push(runs);
             next_input += count;
         }
         let splitters = self.fetch_inputs(next_input..self.spec.inputs.len(), 0, &context.scratch).await?;

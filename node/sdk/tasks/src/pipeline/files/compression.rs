@@ -1,18 +1,21 @@
 //! Detects compression by a file's first bytes, and decompresses it as a stream.
 
 use std::io::{self, BufRead, Read};
+use std::rc::Rc;
 
+use bytes::Bytes;
 use flate2::bufread::GzDecoder;
-use shoal_types::{Format, Result};
+use shoal_types::{Error, Format, Result};
 
 use super::InputFile;
+use super::input_file::FileChunks;
 
 /// The signatures of other files that hold no plain text. SQL reads them all.
 const OTHER_SIGNATURES: [(&[u8], &str); 2] = [(b"\xfd7zXZ\0", "compressed with xz"), (b"PK\x03\x04", "a ZIP archive")];
 
 const SQL_HINT: &str = "read its rows with Sources::sql, or its bytes with Sources::files";
 
-pub(super) fn is_compressed(format: Format) -> bool {
+pub(crate) fn is_compressed(format: Format) -> bool {
     matches!(format, Format::Gzip | Format::Zstd | Format::Bzip2)
 }
 
@@ -38,6 +41,16 @@ pub(super) fn decompress(mut file: InputFile) -> Result<Box<dyn Read>> {
             Err(file.bad_data(format!("it is {}, not text", format.as_str()), SQL_HINT))
         }
     }
+}
+
+/// Returns up to `bytes_max` bytes of the text of an object that is in memory.
+pub(crate) fn decompress_whole(name: &str, content: Bytes, bytes_max: u64) -> Result<Vec<u8>> {
+    let file = FileChunks { name: name.into(), bytes: content.len() as u64, inline: content, chunks: Vec::new() };
+    let file = InputFile::new(file, Rc::new(|_, _| Err(Error::bug("a file in memory has no chunks"))));
+    let mut text = Vec::new();
+    let read = decompress(file.clone())?.take(bytes_max).read_to_end(&mut text);
+    read.map_err(|error| file.bad_data(format!("it cannot be decompressed: {error}"), "put the file again"))?;
+    Ok(text)
 }
 
 /// Reads all members of a gzip file. Unlike `MultiGzDecoder`, it skips the zeros with which tapes and `tar` pad them.
@@ -79,7 +92,7 @@ fn other_kind(head: &[u8]) -> Option<&'static str> {
 fn decompress_zstd(file: InputFile) -> Result<Box<dyn Read>> {
     match zstd::Decoder::with_buffer(file) {
         Ok(decoder) => Ok(Box::new(decoder)),
-        Err(error) => Err(shoal_types::Error::bug(format!("cannot create a Zstandard decoder: {error}"))),
+        Err(error) => Err(Error::bug(format!("cannot create a Zstandard decoder: {error}"))),
     }
 }
 

@@ -106,18 +106,19 @@ impl Partitions {
         let in_place = |side: &Vec<usize>| source_of(side).filter(|source| source.parts.len() == count);
         self.skipped_stages = sides.iter().filter(|side| in_place(side).is_some()).flatten().copied().collect();
         let sources: Vec<_> = sides.iter().map(in_place).collect();
-        self.parts = (0..count).map(|partition| describe_routes(&sources, partition)).collect::<Result<_>>()?;
+        self.parts = (0..count).map(|partition| describe_routes(&sources, partition, count)).collect::<Result<_>>()?;
         Ok(())
     }
 }
 
 /// Describes one task, given the source of each side that is read in place.
-fn describe_routes(sources: &[Option<&Partitions>], partition: usize) -> Result<SourcePart> {
+fn describe_routes(sources: &[Option<&Partitions>], partition: usize, partitions: usize) -> Result<SourcePart> {
     let in_place = |source: &Partitions| {
         let SourcePart { description, bytes, .. } = &source.parts[partition];
         Route::InPlace { part: description.clone(), bytes: *bytes, partitions: source.parts.len() }
     };
-    let routes: Vec<Route> = sources.iter().map(|source| source.map_or(Route::Shuffled, in_place)).collect();
+    let routes: Vec<Route> =
+        sources.iter().map(|source| source.map_or(Route::Shuffled { partitions }, in_place)).collect();
     let chunks = sources.iter().flatten().flat_map(|source| &source.parts[partition].chunks).copied().collect();
     Ok(SourcePart { description: wire::encode(&routes)?, chunks, bytes: 0 })
 }

@@ -3,6 +3,7 @@
 //! The graph always has stages that shuffle the input. The planner leaves them out if it is a cached dataset that is
 //! already partitioned by key, and the operator's tasks then read it in place.
 
+use std::any::type_name;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -12,28 +13,30 @@ use shoal_types::{Error, Result, wire};
 
 use super::buckets::Buckets;
 use super::key::{Key, bucket_of};
+use crate::encoding::decode_prefix;
 use crate::pipeline::context::TaskContext;
 use crate::pipeline::dataset::Open;
 use crate::pipeline::graph::Stage;
-use crate::run::Run;
+use crate::run::{Run, take_record};
 use crate::{Dataset, Rows, Value};
+
+/// A task checks the hashes of so many keys from each of so many producers. The tasks take different producers.
+const CHECKED_KEYS_MAX: usize = 16;
+const CHECKED_RUNS_MAX: usize = 32;
 
 /// How one task gets its partition of a side. The task's part lists a route for each side.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Route {
-    Shuffled,
+    /// The task reads one of so many partitions of a shuffle.
+    Shuffled { partitions: usize },
     /// The task reads this part of the side's source, which has about so many bytes and is one of `partitions`.
-    InPlace {
-        part: Bytes,
-        bytes: u64,
-        partitions: usize,
-    },
+    InPlace { part: Bytes, bytes: u64, partitions: usize },
 }
 
 /// One task's partition of a side.
 pub(crate) struct Input {
     route: Route,
-    shuffled: Run,
+    shuffled: Vec<Run>,
 }
 
 type Write<K, V> = dyn Fn(Rows<(K, V)>, &mut Buckets, &TaskContext) -> Result<()> + Send + Sync;
@@ -55,7 +58,7 @@ impl Input {
     /// The serialized size, which is an estimate unless the side was shuffled.
     pub(crate) fn bytes(&self) -> u64 {
         match self.route {
-            Route::Shuffled => self.shuffled.bytes(),
+            Route::Shuffled { .. } => self.shuffled.iter().map(Run::bytes).sum(),
             Route::InPlace { bytes, .. } => bytes,
         }
     }
@@ -80,7 +83,7 @@ impl<K: Key, V: Value> Side<K, V> {
 
     pub(crate) fn read(&self, input: Input, task: &Rc<TaskContext>) -> Result<Rows<(K, V)>> {
         let Route::InPlace { part, partitions, .. } = input.route else {
-            return Ok(Rows::of_run(task, input.shuffled));
+            return Ok(Rows::of_run(task, self.read_serialized(input, task)?));
         };
         let task = task.clone();
         // Another build may have cached the rows. Failing the task also ends their source.
@@ -92,14 +95,33 @@ impl<K: Key, V: Value> Side<K, V> {
     }
 
     pub(crate) fn read_serialized(&self, input: Input, task: &Rc<TaskContext>) -> Result<Run> {
-        if matches!(input.route, Route::Shuffled) {
-            return Ok(input.shuffled);
+        if let Route::Shuffled { partitions } = input.route {
+            check_hashes::<K>(&input.shuffled, partitions, task)?;
+            return Ok(input.shuffled.into_iter().collect());
         }
         let mut buckets = Buckets::new(&task.scratch, 1);
         (self.write)(self.read(input, task)?, &mut buckets, task)?;
         task.check()?;
         Ok(buckets.finish()?.0.into_iter().collect())
     }
+}
+
+/// Checks that the first keys from each producer hash to this partition here too. Otherwise groups would be split.
+fn check_hashes<K: Key>(runs: &[Run], partitions: usize, task: &TaskContext) -> Result<()> {
+    let (partition, stride) = (task.id.partition as usize, runs.len().div_ceil(CHECKED_RUNS_MAX).max(1));
+    for run in runs.iter().skip(partition % stride).step_by(stride).filter(|_| partitions > 1) {
+        let frame = run.first_frame()?;
+        let mut rest = &frame[..];
+        for record in std::iter::from_fn(|| take_record(&mut rest)).take(CHECKED_KEYS_MAX) {
+            if bucket_of(&decode_prefix::<K>(record)?, 0, partitions) != partition {
+                return Err(Error::invalid(
+                    format!("equal keys of the type {} have different hashes in '{}'", type_name::<K>(), task.name),
+                    "a key's Hash must depend only on its serialized content, and not on an address, a process or a platform",
+                ));
+            }
+        }
+    }
+    Ok(())
 }
 
 #[cold]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::ipc::reader::StreamReader;
+use bytes::Bytes;
 use datafusion::common::Statistics;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::physical_plan::ExecutionPlan;
@@ -37,6 +38,7 @@ pub(super) struct MapInput {
     /// What the output of mappers is called where nothing reduces it.
     pub(super) names: OutputNames,
     pub(super) report: ProgramReport,
+    pub(super) record: Option<(String, Bytes)>,
 }
 
 impl MapInput {
@@ -52,7 +54,8 @@ impl MapInput {
             ProgramInput::Each(_) | ProgramInput::Batches(_) | ProgramInput::Query(_) => Vec::new(),
         };
         let store = Arc::new(SnapshotStore::new(snapshots.iter().cloned(), ByteSource::Planning(Arc::clone(planning))));
-        let mut planner = InputPlanner { request, existing, snapshots, store, report: ProgramReport::default() };
+        let mut planner =
+            InputPlanner { request, existing, snapshots, store, report: ProgramReport::default(), record: None };
         let (leaf, feed, names) = match &request.job.input {
             ProgramInput::Lines(_) => planner.lines(task_bytes_max).await?,
             ProgramInput::Objects(patterns) => planner.objects(patterns)?,
@@ -62,7 +65,15 @@ impl MapInput {
             }
             ProgramInput::Query(_) => return Err(Error::bug("a query is planned as one")),
         };
-        Ok(Self { snapshots: planner.snapshots, store: planner.store, leaf, feed, names, report: planner.report })
+        Ok(Self {
+            snapshots: planner.snapshots,
+            store: planner.store,
+            leaf,
+            feed,
+            names,
+            report: planner.report,
+            record: planner.record,
+        })
     }
 }
 
@@ -72,6 +83,7 @@ struct InputPlanner<'a> {
     snapshots: Vec<FileSnapshot>,
     store: Arc<SnapshotStore>,
     report: ProgramReport,
+    record: Option<(String, Bytes)>,
 }
 
 type Mapping = (Arc<dyn ExecutionPlan>, ProgramFeed, OutputNames);
@@ -121,9 +133,12 @@ impl InputPlanner<'_> {
 
     fn objects(&mut self, patterns: &[String]) -> Result<Mapping> {
         let (names, mut taken, mut missing) = (names_below(patterns), BTreeSet::new(), Vec::new());
+        let mut record = self.existing.next_record();
         for (file, snapshot) in self.snapshots.iter().enumerate() {
             let name = names.of(&snapshot.name, 0, 0);
-            if !self.existing.contains(&name) {
+            let is_done = self.existing.contains(&name);
+            record.add(&name, &snapshot.stored_key(), is_done, || format!("'{}'", snapshot.name))?;
+            if !is_done {
                 missing.push(Split { file, start: 0, end: snapshot.bytes });
             }
             if let Some(name) = taken.replace(name) {
@@ -133,6 +148,7 @@ impl InputPlanner<'_> {
                 ));
             }
         }
+        self.record = record.into_file(self.request.job);
         let tasks = self.tasks_of(missing, self.snapshots.len());
         Ok((self.scan(&tasks, false)?, ProgramFeed::Objects, names))
     }
@@ -143,12 +159,14 @@ impl InputPlanner<'_> {
         if let Some(last) = done.last().filter(|last| **last as usize > lines.len()) {
             return Err(Error::invalid(
                 format!("the output folder has the output of line {last}, and the list ends at line {}", lines.len()),
-                "--resume knows a line by its number: give the whole list, or name another folder",
+                "the output of a line is named by its number: give the whole list, or name another folder",
             ));
         }
-        if !done.is_empty() {
-            self.report.warn("lines are skipped by their number: if any has moved or changed, use --overwrite instead");
+        let mut record = self.existing.next_record();
+        for (number, line) in (1_u32..).zip(lines) {
+            record.add(&number.to_string(), line, done.contains(&number), || format!("line {number} of the list"))?;
         }
+        self.record = record.into_file(self.request.job);
         let missing = (1..).zip(lines).filter(|(number, _)| !done.contains(number));
         let missing = missing.map(|(number, line)| Ok((number, argument(number, line, has_byte_lines)?)));
         let tasks = self.tasks_of(missing.collect::<Result<_>>()?, lines.len());

@@ -1,15 +1,17 @@
 //! Finds the output that an earlier run has left, so that `--resume` skips its items.
 //!
-//! The output is the only record. An item is done when the object with its standard output
-//! exists, which is published after its collected files.
+//! An item is done when the object with its standard output exists, which is published after its collected files.
+//! The name of a split's output has a hash of its input. For lines and whole files, a hidden object has those hashes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
+use shoal_exec::programs::ProgramStep;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::FileSnapshot;
 use shoal_tables::table::Split;
-use shoal_types::{Error, ErrorCode, Result};
+use shoal_types::{Error, ErrorCode, ProgramJob, Result};
 
 use super::ProgramRequest;
 
@@ -23,6 +25,52 @@ pub struct ExistingOutput {
     pub folder: String,
     /// The names of existing outputs, relative to the output folder.
     pub names: BTreeSet<String>,
+    /// The number and the content of the latest input record.
+    pub record: Option<(u64, Bytes)>,
+}
+
+/// The hash of each item's content, by the hash of its number or name. Each hash takes 8 bytes in the stored form.
+pub(super) struct InputRecord<'a> {
+    existing: &'a ExistingOutput,
+    items: BTreeMap<[u8; 8], [u8; 8]>,
+}
+
+impl InputRecord<'_> {
+    /// Adds an item of the input.
+    ///
+    /// # Errors
+    /// It `is_done`, but its output was made from other content, or from an unknown one.
+    pub(super) fn add(&mut self, item: &str, content: &str, is_done: bool, shown: impl Fn() -> String) -> Result<()> {
+        let hash = |text: &str| *blake3::hash(text.as_bytes()).as_bytes().first_chunk().unwrap_or(&[0; 8]);
+        let (folder, content) = (&self.existing.folder, hash(content));
+        let earlier = self.items.insert(hash(item), content);
+        if is_done && self.existing.record.is_none() {
+            let (what, record) = (format!("'{folder}' does not record its input"), ProgramStep::INPUT_RECORD);
+            return Err(Error::invalid(
+                format!("{what}, so --resume cannot tell whether {} has changed", shown()),
+                format!(
+                    "start again with --overwrite; or, if no item has changed, create the empty file {folder}{record}0"
+                ),
+            ));
+        }
+        if is_done && earlier.is_some_and(|earlier| earlier != content) {
+            return Err(Error::invalid(
+                format!("{} has changed since its output in '{folder}' was made", shown()),
+                "remove that output, or start again with --overwrite; add new lines of a list at its end",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns the name and the content of the record, if the job can be resumed and has changed it.
+    pub(super) fn into_file(self, job: &ProgramJob) -> Option<(String, Bytes)> {
+        let is_resumable =
+            job.output.is_some() && job.reduce.is_none() && (job.options.resumes || job.options.keeps_going);
+        is_resumable.then_some(())?;
+        let content: Bytes = self.items.into_iter().flat_map(<[_; 2]>::from).flatten().collect();
+        let (number, earlier) = self.existing.record.clone().unwrap_or_default();
+        (content != earlier).then(|| (format!("{}{}", ProgramStep::INPUT_RECORD, number + 1), content))
+    }
 }
 
 impl ExistingOutput {
@@ -47,7 +95,15 @@ impl ExistingOutput {
             files => files?,
         };
         let names = files.iter().filter_map(|file| Some(file.name.strip_prefix(&folder)?.to_owned())).collect();
-        Ok(Self { folder, names })
+        let record = if request.job.publishes_early() { latest_record(&folder, planning).await? } else { None };
+        Ok(Self { folder, names, record })
+    }
+
+    /// Begins the input record of this run with the items of earlier ones.
+    pub(super) fn next_record(&self) -> InputRecord<'_> {
+        let hashes = self.record.as_ref().map_or(&[][..], |(_, content)| content.as_chunks::<8>().0);
+        let items = hashes.as_chunks::<2>().0.iter().map(|[item, content]| (*item, *content)).collect();
+        InputRecord { existing: self, items }
     }
 
     pub(super) fn contains(&self, name: &str) -> bool {
@@ -79,6 +135,21 @@ impl ExistingOutput {
         }
         Ok(done)
     }
+}
+
+async fn latest_record(folder: &str, planning: &Arc<dyn Planning>) -> Result<Option<(u64, Bytes)>> {
+    let Some(store) = planning.table_store() else { return Ok(None) };
+    let mut latest = None;
+    // The records are numbered from 1. The user may have put an empty one before them.
+    for number in 0.. {
+        match store.find(&format!("{folder}{}{number}", ProgramStep::INPUT_RECORD)).await? {
+            Some(file) => latest = Some((number, file)),
+            None if number > 0 => break,
+            None => {}
+        }
+    }
+    let Some((number, file)) = latest else { return Ok(None) };
+    Ok(Some((number, store.read(&file).await?)))
 }
 
 /// Identifies a range of one version of a file.
