@@ -45,6 +45,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "shoal-engine",
         &[
             "shoal-types",
+            "shoal-stream",
             "shoal-ports",
             "shoal-arrow",
             "shoal-formats",

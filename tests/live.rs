@@ -147,7 +147,7 @@ fn a_view_waits_for_a_quiet_input_until_its_source_may_be_idle() {
         ),
     );
     let waiting = || peer.json(&["health", "--json"])["waiting_views"]["live/unpaid"].as_str().map(str::to_owned);
-    assert!(wait("the view to wait", waiting).contains("'live/payments'"));
+    wait("the view to wait for payments", || waiting().filter(|input| input.contains("'live/payments'")));
     assert!(peer.ok(&["health"]).contains("the view 'live/unpaid' waits for 'live/payments'"));
     assert_eq!(rows(peer, "SELECT id FROM live.unpaid"), [""; 0]);
 
@@ -164,7 +164,8 @@ fn concurrent_updates_of_a_keyed_source_all_count() {
     rows(peer, "CREATE SOURCE live.stock (item VARCHAR PRIMARY KEY, n INT); INSERT INTO live.stock VALUES ('tea', 0)");
     thread::scope(|scope| {
         for peer in mesh.peers.iter().cycle().take(4) {
-            let statements = "UPDATE live.stock SET n = n + 1 WHERE item = 'tea'; INSERT INTO live.stock VALUES ('jam', 1)";
+            let statements =
+                "UPDATE live.stock SET n = n + 1 WHERE item = 'tea'; INSERT INTO live.stock VALUES ('jam', 1)";
             scope.spawn(move || (0..5).for_each(|_| drop(rows(peer, statements))));
         }
     });

@@ -182,14 +182,14 @@ fn a_sink_converts_a_table_with_stored_formats_and_a_view_follows_it() {
     csv("CREATE MATERIALIZED VIEW s.total AS SELECT max(day) AS last, sum(kg) AS kg FROM s.orders");
     assert_eq!(csv("FROM s.total"), "last,kg\n2026-01-20,1253.0\n");
     csv("CREATE SOURCE s.new (id BIGINT, day DATE, kg DOUBLE); INSERT INTO s.new VALUES (4, '2026-02-03', 2.375); \
-         CREATE SINK s.copy FROM s.new WITH (connector = 'delta', table = 's/orders', interval = '1 second')");
+         CREATE SINK s.copy FROM s.new WITH (connector = 'delta', table = 's/orders', keep_rows = 'true', interval = '1 second')");
     wait("the sink's row", || (csv("FROM s.total") == "last,kg\n2026-02-03,1255.375\n").then_some(()));
 
     // A sink that delivers texts in the column's own format goes on doing so.
     peer.ok(&["put", tables.path().join("s/orders").to_str().unwrap(), "s/texts/"]);
     csv(
         "CREATE SOURCE s.raw (id BIGINT, day VARCHAR, kg VARCHAR); INSERT INTO s.raw VALUES (4, '03/04/2026', '1.000'); \
-         CREATE SINK s.raw_copy FROM s.raw WITH (connector = 'delta', table = 's/texts', interval = '1 second')",
+         CREATE SINK s.raw_copy FROM s.raw WITH (connector = 'delta', table = 's/texts', keep_rows = 'true', interval = '1 second')",
     );
     let summary = "SELECT max(day) AS last, sum(kg) AS kg FROM s.texts";
     wait("the sink's texts", || (csv(summary) == "last,kg\n2026-03-04,2253.0\n").then_some(()));

@@ -244,7 +244,9 @@ def test_a_full_dead_letter_queue_holds_messages_at_their_sender(workers, peers,
     result(till.send(books, *[("book", bytes([at]) * 400_000) for at in range(5)]))
     wait("the refusal", lambda: "is full" in (listed(workers, f"{prefix}till").failure or ""))
     assert (listed(workers, f"{prefix}books").dead_letters, listed(workers, f"{prefix}till").unsent) == (3, 2)
-    health = subprocess.run([command(), "health", "--json", "--peer", peers.gateways[0]], capture_output=True, check=False)
+    health = subprocess.run(
+        [command(), "health", "--json", "--peer", peers.gateways[0]], capture_output=True, check=False
+    )
     assert f"{prefix}books" in json.loads(health.stdout)["full_dead_letter_queues"]
     result(books.open())
     workers.retry_dead_letters(f"{prefix}books")

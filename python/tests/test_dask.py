@@ -126,8 +126,10 @@ def test_tasks_get_the_configuration_of_their_own_computation(workers: shoal.Mes
             with dask.config.set({"lab.unit": "km", "array.chunk-size": "1KiB", "scheduler": scheduler}):
                 assert dask.delayed(read)().compute() == ["km", "1KiB", None, None]
             assert dask.delayed(read)().compute(scheduler=scheduler) == [None, "128MiB", None, None]
-    with workers.dask(), dask.config.set(guard=threading.Lock()), pytest.warns(RuntimeWarning, match="setting 'guard'"):
+    with workers.dask(), dask.config.set(guard=threading.Lock()):
         assert dask.delayed(abs)(-1).compute() == 1
+        with pytest.raises(RuntimeError, match="setting 'guard'"):
+            dask.delayed(lambda: dask.config.get("guard").acquire())().compute()
 
 
 @pytest.mark.slow

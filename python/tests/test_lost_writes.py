@@ -85,6 +85,24 @@ def test_the_last_call_wins_a_name_though_it_ends_first(workers: shoal.Mesh) -> 
     assert files() == {"best": "last"}
 
 
+@pytest.mark.parametrize(
+    "update",
+    [
+        "import os; os.system('echo {n} >>shared')",
+        "import sqlite3; db = sqlite3.connect('shared'); db.execute('CREATE TABLE t{n} (n)'); db.close()",
+        "import zipfile; archive = zipfile.ZipFile('shared', 'a'); archive.writestr('{n}', ''); archive.close()",
+    ],
+)
+def test_an_update_of_another_calls_file_is_refused(workers: shoal.Mesh, update: str) -> None:
+    workers.submit(exec, update.format(n=1), {}).result()
+    first = Path("shared").read_bytes()
+    with pytest.raises(shoal.Error, match="without seeing what another call had written"):
+        workers.submit(exec, update.format(n=2), {}).result()
+    assert Path("shared").read_bytes() == first
+    os.unlink("shared")
+    workers.submit(exec, update.format(n=2), {}).result()
+
+
 def test_files_go_to_the_folder_in_which_their_call_was_submitted(workers: shoal.Mesh) -> None:
     futures = []
     for name in ("a", "b"):

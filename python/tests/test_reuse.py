@@ -124,14 +124,17 @@ def test_no_rows_are_saved_as_without_reuse(folder: Path, function: Any) -> None
     assert saved[0] == saved[1] == saved[2]
 
 
-def test_an_unseen_file_is_told_and_a_failure_before_a_pipe_is_not_reused(peers: LocalMesh, folder: Path) -> None:
+def test_neither_a_failure_before_a_pipe_nor_the_output_of_an_edited_file_is_reused(
+    peers: LocalMesh, folder: Path
+) -> None:
     (folder / "list").write_text("1\n")
     (folder / "tool").write_text("echo broken >&2; exit 1")
-    run = f"run --each list --map 'sh {folder}/tool {{}} | cat' --reuse"
-    told = cli(peers, run, code=1).stderr
-    assert f"does not see changes of '{folder}/tool'" in told and "exit code 1" in told
-    (folder / "tool").write_text("echo repaired")
-    assert cli(peers, run).stdout == "repaired\n"
+    run = f"run --each list --map 'echo >> {folder}/runs; sh {folder}/tool {{}} | cat' --reuse"
+    assert "exit code 1" in cli(peers, run, code=1).stderr
+    (folder / "runs").write_text("")
+    for word, runs in (("repaired", 1), ("repaired", 1), ("edited", 2)):
+        (folder / "tool").write_text(f"echo {word}")
+        assert (cli(peers, run).stdout, (folder / "runs").read_text()) == (f"{word}\n", "\n" * runs)
 
 
 def test_results_expire_unless_they_are_used(folder: Path) -> None:

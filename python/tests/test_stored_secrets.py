@@ -118,6 +118,13 @@ def test_a_source_with_a_secret_is_not_stored(write: Write, line: str) -> None:
         assert b"tulip" not in stored_bytes(importlib.import_module("lab").one)
 
 
+@pytest.mark.parametrize("effect", ["decimal.getcontext().prec = 28", "decimal.setcontext(decimal.getcontext())"])
+def test_a_function_is_not_stored_without_the_effects_of_its_import(write: Write, effect: str) -> None:
+    write({"lab.py": f"import decimal\n{effect}\n# API_KEY = 'made-up-tulip-123'\ndef one(): return 1"})
+    with pytest.raises(shoal.Error, match="importing lab has side effects"):
+        stored_bytes(importlib.import_module("lab").one)
+
+
 def test_secrets_in_arguments_and_closures_are_refused() -> None:
     class Client:
         def __init__(self, password: str) -> None:

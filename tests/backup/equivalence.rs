@@ -26,7 +26,9 @@ fn apply(peer: &Peer, kind: u8, n: u8) -> bool {
     match kind {
         0 => run(&["sql", "--request-id", &id, &format!("INSERT INTO shop.log VALUES ({n})")], None),
         // The same id with other work is refused.
-        1 => run(&["sql", "--request-id", &id, "INSERT INTO shop.log VALUES (9); INSERT INTO shop.log VALUES (8)"], None),
+        1 => {
+            run(&["sql", "--request-id", &id, "INSERT INTO shop.log VALUES (9); INSERT INTO shop.log VALUES (8)"], None)
+        }
         2 => sql(format!("INSERT INTO shop.orders VALUES ({n}, 0)")),
         3 => sql(format!("UPDATE shop.orders SET n = n + 1 WHERE id = {n}")),
         4 => run(&["append", "live/events", "--id", &format!("{n:032}")], Some(&format!("{{\"n\": {n}}}"))),
@@ -39,7 +41,8 @@ fn apply(peer: &Peer, kind: u8, n: u8) -> bool {
 }
 
 fn observe(peer: &Peer) -> (String, Vec<Value>, Value) {
-    let objects = peer.json(&["ls", "raw/", "--json"]).as_array().unwrap().iter().map(|it| it["name"].clone()).collect();
+    let objects =
+        peer.json(&["ls", "raw/", "--json"]).as_array().unwrap().iter().map(|it| it["name"].clone()).collect();
     (peer.ok(&["sql", CONTENTS, "--format", "csv"]), objects, peer.json(&["settings", "--json"]))
 }
 
@@ -51,7 +54,7 @@ fn compare(seed: u64, before: usize, after: usize) {
     let ([original, restored], folder) = (meshes.each_ref().map(|mesh| &mesh.peers[0]), meshes[0].path("saved"));
     original.ok(&["sql", SETUP]);
     original.ok(&["put", &meshes[0].file("kept", b"kept"), "raw/kept"]);
-    original.ok(&["settings", "--peer-repair-rate", "3MiB"]);
+    original.ok(&["settings", "--peer-repair-rate", "5MiB"]);
     let earlier: Vec<_> = (0..KINDS).map(|kind| (kind, 0)).chain(commands.by_ref().take(before)).collect();
     earlier.iter().for_each(|(kind, n)| _ = apply(original, *kind, *n));
     original.ok(&["backup", &folder]);

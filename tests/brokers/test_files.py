@@ -177,6 +177,28 @@ def test_a_rotated_log_and_its_successor_give_each_line_once(mesh: Streams) -> N
     assert mesh.rows("FROM '@/t.errors'") == []
 
 
+def test_a_log_and_its_copies_give_each_line_once_while_they_exist_together(mesh: Streams) -> None:
+    put_file(mesh, "app.log", lines(0, 1))
+    put_file(mesh, "app.log.gz", gzip.compress(lines(0, 1)))
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) {FILES}")
+    mesh.holds("@/t", range(2))
+    # The copy has a line that was never seen in the log.
+    put_file(mesh, "app.log.1", lines(0, 1, 2))
+    mesh.holds("@/t", range(3))
+    # The new log repeats a banner, and its copy is behind it.
+    put_file(mesh, "app.log", lines(0, 3, 4))
+    mesh.holds("@/t", [0, *range(5)])
+    put_file(mesh, "app.log.1.gz", gzip.compress(lines(0, 1, 2)))
+    put_file(mesh, "app.log-monday", lines(0, 3))
+    put_file(mesh, "app.log", lines(0, 3, 4, 5))
+    mesh.holds("@/t", [0, *range(6)])
+    mesh.run("rm", "@/inbox/app.log.1")
+    put_file(mesh, "app.log", lines(6))
+    mesh.holds("@/t", [0, *range(7)])
+    eventually(lambda: mesh.state("@/t")["behind_rows"], 0)
+    assert mesh.rows("SELECT count(*) FROM '@/t' UNION ALL SELECT count(*) FROM '@/t.errors' ORDER BY 1") == [(0,), (8,)]
+
+
 def test_a_new_field_is_counted_and_a_misspelt_column_sets_its_records_aside(mesh: Streams) -> None:
     put_file(mesh, "a.jsonl", b'{"n": 0, "coupon": "x"}\n{"n": 1, "cents": 5, "at": {"city": "Oslo", "zip": 1}}\n')
     put_file(mesh, "b.csv", b"n,cents,at,shop\n2,5,,1\n3,5,,1\n")

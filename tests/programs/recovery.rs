@@ -168,7 +168,8 @@ fn a_result_is_collected_or_named_although_an_older_one_went_along() {
 fn the_files_of_a_printing_job_are_saved_and_others_fail_their_job() {
     everywhere(|site| {
         let read = |path: &str| fs::read_to_string(site.path(path)).ok();
-        let command = "mkdir -p plots; echo {} | tee plots/{} last .hidden $TMPDIR/scratch; ln -s /etc/passwd link";
+        let command =
+            "mkdir -p plots; echo {} >last; echo {} | tee plots/{} .hidden $TMPDIR/scratch; ln -s /etc/passwd link";
         for (list, last) in [("a\nb\n", "b\n"), ("b\na\n", "a\n")] {
             site.file("list", list);
             assert_eq!(site.run(&["--each", "list", command]).0, list);
@@ -178,6 +179,7 @@ fn the_files_of_a_printing_job_are_saved_and_others_fail_their_job() {
 
         for (options, cause) in [
             (&["echo {} >>log"][..], "each process has its own 'log'"),
+            (&["echo {} | tee -a log >/dev/null"], "each process has its own 'log'"),
             (&["--output", "out/", "echo {} >log"], "--collect ."),
             (&["--map", "echo {} | tee log", "--reduce", "cat"], "only the last step"),
             (&["echo {} >log; [ {} = b ]"], "exit code 1"),

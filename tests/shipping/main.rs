@@ -32,6 +32,10 @@ fn work_skips_an_unfit_peer_and_survives_the_deaths_of_a_peer_and_its_submitter(
     std::fs::write(mesh.path("text"), "a\nb\na\n".repeat(20)).unwrap();
     mesh.ok(&["put", &mesh.path("text"), "texts/a.txt"]);
     assert_eq!(program.ask("wait-for-peers 4"), "done");
+    assert_eq!(
+        ["UNIT", "SHOAL_INVITE"].map(|name| program.ask(&format!("variable {name}"))),
+        [r#"Some("km")"#, "None"]
+    );
     assert_eq!(program.ask("store SELECT 4000 UNION ALL SELECT 242"), "1");
     assert_mentions(&mesh.ok(&["sql", "SELECT 'sum=' || value FROM 'sums/'"]), &["sum=4242"]);
     add_to_each_actor("[1]");
@@ -49,8 +53,13 @@ fn work_skips_an_unfit_peer_and_survives_the_deaths_of_a_peer_and_its_submitter(
     let job = program.ask(&format!("detach {}", gate.path()));
     wait("the detached job to start", || gate.is_reached_by("peer-1"));
     assert_mentions(&mesh.ok(&["job", "why", &job]), &["peer-0", "--allow-exec"]);
+    let attached = program.ask(&format!("attach {}", gate.path()));
+    let state = || mesh.json(&["job", "show", &attached, "--json"])["state"].clone();
+    wait("the attached job to run", || state() == "running");
     program.kill();
     gate.open();
+    wait("the attached job to end", || state() != "running");
+    assert_eq!(state(), "cancelled");
     wait("the detached job to end", || mesh.json(&["job", "show", &job, "--json"])["state"] == "done");
     assert_mentions(&mesh.ok(&["job", "logs", &job]), &["waiting at the gate"]);
     wait("the alarm to send its letter", || mesh.ok(&["actor", "ls"]).contains("logs/copy"));

@@ -1,6 +1,7 @@
 //! A shipping program for tests. It reads one command per line, and prints one line for each.
 
 use std::hint::black_box;
+use std::mem::ManuallyDrop;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use shoal_mesh::{Actor, ActorContext, Dataset, Function, Mesh, Pipeline, Result, Sources, Tasks, this_mesh};
 
 const EDITION: Function<(), u8> = Function::new("edition");
+const VARIABLE: Function<String, Option<String>> = Function::new("variable");
 const WAIT: Function<PathBuf, u8> = Function::new("wait");
 const ADD: Function<String, Vec<u8>> = Function::new("add");
 const ABORT: Function<(), ()> = Function::new("abort");
@@ -62,6 +64,8 @@ impl Actor for Log {
 
 fn tasks() -> Tasks {
     Tasks::new()
+        .env("UNIT", "km")
+        .function(VARIABLE, |name| std::env::var(name).ok())
         .function(EDITION, |()| edition())
         .function(WAIT, wait_at)
         .function(ADD, |name| this_mesh()?.call_actor::<Log>(&name, Entry::Add))
@@ -121,6 +125,8 @@ async fn run_command(mesh: &Mesh, line: &str) -> Result<String> {
     let call = async |name: &str, entry| Result::Ok(format!("{:?}", mesh.named_actor::<Log>(name)?.call(entry).await?));
     Ok(match command {
         "editions" => format!("{:?}", mesh.run(EDITION, [(); 4]).await?),
+        "variable" => format!("{:?}", mesh.call(VARIABLE, argument.to_owned()).await?),
+        "attach" => mesh.submit(WAIT, [PathBuf::from(argument)]).await.map(ManuallyDrop::new)?.id().to_string(),
         "wait-for-peers" => mesh.wait_for_peers(argument.parse().unwrap_or(1)).await.map(|()| "done".into())?,
         "abort" => format!("{:?}", mesh.run(ABORT, [()]).await?),
         "count" => {

@@ -171,7 +171,7 @@ impl RunArgs {
         let commands = [&self.command, &self.map, &self.combine, &self.reduce];
         let commands: Vec<&str> = commands.into_iter().flatten().map(String::as_str).collect();
         let files = files::going_along(&commands, &self.file)?;
-        self.terms.warn_of_unseen_files(&commands);
+        self.terms.default_version(&commands)?;
         let mut request = self.request(&files)?;
         let mesh = self.target.mesh_unless_local(self.local)?;
         request.env = variables::choose(&commands, &self.env, self.terms.inheritance(mesh.is_none()))?;

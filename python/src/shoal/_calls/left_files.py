@@ -45,6 +45,9 @@ class Destination(NamedTuple):
                 if taken := [file[0] for path, file in zip(paths, files) if _would_replace_own(path, file)]:
                     what = f"'{function}' wrote files that would replace yours: {name_some(taken)}"
                     raise Error(what, "move or delete yours, or have it write other names")
+                if lost := [file[0] for path, file in zip(paths, files) if _may_lose_update(path, file)]:
+                    what = f"'{function}' wrote {name_some(lost)} without seeing what another call had written there"
+                    raise Error(what, "give each call its own file, or return the data; to replace it, delete it first")
                 for path, file in zip(paths, files):
                     self._write(path, file)
             except OSError as error:
@@ -98,6 +101,15 @@ def _would_replace_own(path: Path, file: LeftFile) -> bool:
     _, content, _, mode = file
     if _is_appended(path, mode) or not path.exists() or _was_saved(path):
         return False
+    return _differs(path, content)
+
+
+def _may_lose_update(path: Path, file: LeftFile) -> bool:
+    _, content, _, mode = file
+    return mode == "create" and path in _writers and path.exists() and _differs(path, content)
+
+
+def _differs(path: Path, content: bytes) -> bool:
     return path.stat().st_size != len(content) or path.read_bytes() != content
 
 

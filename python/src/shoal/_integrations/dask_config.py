@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import warnings
 from typing import Any
 
 import dask.config
@@ -11,6 +10,7 @@ import dask.config
 from .._error import Error
 from .._pickling.blobs import RecentBlobs
 from .._pickling.packing import pack_value
+from .._worker.dask_tasks import UnsentSetting
 from .._worker.outcomes import ATOMS
 
 #: These describe the program's own scheduler and machine, or hold code that builds its graphs.
@@ -31,16 +31,15 @@ def _changed(settings: dict[Any, Any], defaults: dict[Any, Any], prefix: str) ->
             inner = _changed(value, default if isinstance(default, dict) else {}, f"{prefix}{name}.")
             if inner or not isinstance(default, dict):
                 changed[name] = inner
-        elif not (type(value) is type(default) and value == default) and _can_send(value, f"{prefix}{name}"):
-            changed[name] = value
+        elif not (type(value) is type(default) and value == default):
+            changed[name] = _sendable(value, f"{prefix}{name}")
     return changed
 
 
-def _can_send(value: Any, name: str) -> bool:
+def _sendable(value: Any, name: str) -> Any:
     try:
         if type(value) not in ATOMS:
             pack_value(value, f"Dask's setting '{name}'", RecentBlobs())
     except Error as error:
-        warnings.warn(f"{error.message}; tasks run without it", RuntimeWarning, stacklevel=1)
-        return False
-    return True
+        return UnsentSetting(error.message)
+    return value

@@ -47,7 +47,9 @@ def edit_time(cls: type) -> float:
         modules = {its.__module__ for its in reached.values() if isinstance(its, (type, types.FunctionType))}
         modules |= {its.__name__ for its in reached.values() if isinstance(its, types.ModuleType)}
         files = (getattr(sys.modules.get(its), "__file__", None) or "" for its in modules if not is_installed(its))
-        _edit_times[cls] = max((os.path.getmtime(its) if os.path.isfile(its) else time.time() for its in files), default=0)
+        _edit_times[cls] = max(
+            (os.path.getmtime(its) if os.path.isfile(its) else time.time() for its in files), default=0
+        )
     return _edit_times[cls]
 
 

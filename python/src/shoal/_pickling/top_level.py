@@ -26,10 +26,20 @@ class Statement(NamedTuple):
     syntax: str
     #: The variables and attributes that it names.
     names: frozenset[str]
+    #: Whether it is there for a side effect, such as a library's setting, and not only to define a variable.
+    has_effect: bool
 
 
 def statements_of(tree: ast.Module) -> list[Statement]:
-    return [Statement(_plain_name(its), ast.dump(its), frozenset(_mentioned(its))) for its in _imported_part(tree.body)]
+    return [
+        Statement(
+            _plain_name(its),
+            ast.dump(its),
+            frozenset(_mentioned(its)),
+            any(map(_has_effect, _outside_definitions([its]))),
+        )
+        for its in _imported_part(tree.body)
+    ]
 
 
 def run_by_import(modules: list[list[Statement]]) -> list[str]:
@@ -58,7 +68,7 @@ def handed_out_names(tree: ast.Module) -> frozenset[str] | None:
     for node in nodes:
         if isinstance(node, _DEFINITIONS):
             definitions.setdefault(node.name, []).append(node)
-            if any(_last_name(its) not in _PLAIN_DECORATORS for its in node.decorator_list):
+            if _has_effect(node):
                 waiting.append(node)
     for node in filter(_hands_out, nodes):
         for part in ast.walk(node):
@@ -92,11 +102,18 @@ def _outside_definitions(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
             waiting += ast.iter_child_nodes(node)
 
 
+def _has_effect(node: ast.AST) -> bool:
+    if isinstance(node, _DEFINITIONS):
+        return any(_last_name(its) not in _PLAIN_DECORATORS for its in node.decorator_list)
+    return _stores_in_object(node) or (isinstance(node, ast.Expr) and isinstance(node.value, ast.Call))
+
+
 def _hands_out(node: ast.AST) -> bool:
-    is_stored = isinstance(node, ast.Assign) and any(
-        isinstance(it, (ast.Attribute, ast.Subscript)) for it in node.targets
-    )
-    return is_stored or isinstance(node, ast.Call)
+    return _stores_in_object(node) or isinstance(node, ast.Call)
+
+
+def _stores_in_object(node: ast.AST) -> bool:
+    return isinstance(node, ast.Assign) and any(isinstance(it, (ast.Attribute, ast.Subscript)) for it in node.targets)
 
 
 def _plain_name(node: ast.stmt) -> str | None:

@@ -77,8 +77,14 @@ def body(
             raise
         # The fault may lie in a part of a module that the function does not use.
         pickled = _checked_pickle(_pack_without_unused_secrets(value, secrets, imports=False), secrets)
-        what = "the function goes without the source of its modules, so it lacks what their imports set up"
-        warnings.warn(f"{what}; with it, {error.message}", stacklevel=3)
+        for version in packed.bundle.versions:
+            if any(statement.has_effect for statement in version.statements):
+                raise Error(
+                    f"importing {version.module.__name__} has side effects, so the function needs the source of its "
+                    f"modules; with it, {error.message}",
+                    f"move the function to a module of its own, or {error.hint}",
+                ) from None
+        warnings.warn(f"the function goes without the source of its modules; with it, {error.message}", stacklevel=3)
     source = _SOURCE.format(
         id=uuid.uuid4().hex, version=sys.version_info[:2], pickled=base64.b64encode(pickled).decode()
     )

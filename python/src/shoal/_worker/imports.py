@@ -178,7 +178,8 @@ def _refusal(name: str, error: BaseException) -> Refusal:
     remedy = Refusal.without(error).args[1] if isinstance(error, ModuleNotFoundError) else _GUARD_HINT
     return Refusal(
         f"a peer cannot import your module '{name}': {type(error).__name__}: {error}",
-        f"{remedy}; if the work needs nothing that the import sets up: cloudpickle.register_pickle_by_value({name})",
+        f"{remedy}; if the work needs nothing that the import sets up, begin the program with "
+        f"cloudpickle.register_pickle_by_value({name})",
     )
 
 

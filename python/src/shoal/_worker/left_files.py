@@ -56,7 +56,7 @@ class LeftFiles:
         files = [self._read(path, status) for path, status in sorted(changed.items())]
         files += [(name, added, False, mode) for name, mode, added in self._open.take_new_text()]
         self._known = {path: _stamp_of(its) for path, its in found.items()}
-        self._open.appends.clear()
+        self._open.modes.clear()
         return files
 
     def refuse_any(self) -> None:
@@ -69,7 +69,7 @@ class LeftFiles:
         """Leaves the present files to the object whose constructor has made them, until they change."""
         self._open.follow_unclosed()
         self._known = {path: _stamp_of(its) for path, its in _files_in(self._folder)}
-        self._open.appends.clear()
+        self._open.modes.clear()
         self._home_names = set(os.listdir(self._home))
 
     def forget(self, *, has_failed: bool) -> None:
@@ -78,13 +78,12 @@ class LeftFiles:
             self._take_from_home()
             self._open.follow_unclosed()
         self._known.clear()
-        self._open.appends.clear()
+        self._open.modes.clear()
 
     def _read(self, path: str, status: os.stat_result) -> LeftFile:
-        is_appended = self._open.appends.get(path, False)
-        mode: Mode = "append" if is_appended else "replace"
+        mode = self._open.modes.get(path, "replace" if path in self._known else "create")
         with open(path, "rb") as file:
-            file.seek(self._known.get(path, (0, 0))[0] if is_appended else 0)
+            file.seek(self._known.get(path, (0, 0))[0] if mode == "append" else 0)
             return self._name_of(path), file.read(), bool(status.st_mode & stat.S_IXUSR), mode
 
     def _name_of(self, path: str) -> str:

@@ -13,7 +13,8 @@ from typing import IO, Any, BinaryIO, Literal
 from .imports import IMPORT_FOLDER_PREFIX
 
 #: ``continue`` replaces the file of an earlier run, and appends to that of this run.
-Mode = Literal["replace", "append", "continue"]
+#: ``create`` is for a file that the work would perhaps have updated, had it been there.
+Mode = Literal["replace", "append", "continue", "create"]
 
 
 class OpenFiles:
@@ -24,8 +25,8 @@ class OpenFiles:
         self.__module__ = "builtins"
         self.__name__ = self.__qualname__ = "open"
         self._folder = folder
-        #: Whether each path has only been appended to.
-        self.appends: dict[str, bool] = {}
+        #: How each path has been written.
+        self.modes: dict[str, Mode] = {}
         #: The files that were opened since the last look, with their paths and their names for the program.
         self._opened: list[tuple[weakref.ref[IO[Any]], str, str]] = []
         #: The text files that have stayed open, each with its name, its mode and a reader that outlasts its folder.
@@ -33,11 +34,17 @@ class OpenFiles:
         builtins.open = io.open = self
 
     def __call__(self, file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> Any:
-        opened = self.__wrapped__(file, mode, *args, **kwargs)
+        try:
+            opened = self.__wrapped__(file, mode, *args, **kwargs)
+        except FileNotFoundError:
+            if "r" in mode and self._name_of(path := os.path.realpath(os.fsdecode(file))):
+                self.modes[path] = "create"
+            raise
         if not isinstance(file, int) and set(mode) & set("awx"):
             path = os.path.realpath(os.fsdecode(file))
             if name := self._name_of(path):
-                self.appends[path] = "a" in mode and self.appends.get(path, True)
+                if self.modes.get(path, "append") == "append":
+                    self.modes[path] = "append" if "a" in mode else "replace"
                 self._opened.append((weakref.ref(opened), path, name))
         return opened
 
@@ -52,7 +59,7 @@ class OpenFiles:
         opened, self._opened = self._opened, []
         for reference, path, name in opened:
             if _flush(reference) and isinstance(reference(), io.TextIOBase) and not self.is_followed(path):
-                mode: Mode = "append" if self.appends.get(path) else "continue"
+                mode: Mode = "append" if self.modes.get(path) == "append" else "continue"
                 with suppress(OSError):
                     self._followed.append((reference, name, mode, self.__wrapped__(path, "rb")))
 

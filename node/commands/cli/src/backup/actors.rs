@@ -124,7 +124,7 @@ mod tests {
     #[tokio::test]
     async fn only_alarms_and_messages_that_belong_to_a_key_need_the_keys() {
         let key = Caller::Key(Arc::new(Key {
-            id: KeyToken::of_random([0; 10], [0; SecretText::RANDOM_BYTES]).id(),
+            id: KeyToken::of_random([1; 10], [0; SecretText::RANDOM_BYTES]).id(),
             name: "app".parse().unwrap(),
             rights: Rights { buckets: None, is_read_only: false, may_exec: true, is_admin: false },
             created_ms: 0,

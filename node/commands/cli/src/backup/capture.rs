@@ -18,10 +18,11 @@ use shoal_types::{ChunkId, Error, Live, LiveKind, NameValue, ObjectName, Registe
 pub(super) use self::requests::with_requests;
 use super::persistently;
 use crate::failure::Failure;
-use crate::interrupt::say;
 
 /// How often a mesh or a table is listed again while names vanish from it. One may have moved past the listing.
 const ROUNDS: u32 = 3;
+/// How often a mesh is listed again while a table or a stream may be missing from the snapshot.
+const ROUNDS_FOR_TABLES: u32 = 30;
 
 pub(super) const LOG: &str = "/_delta_log/";
 const LAST_CHECKPOINT: &str = "/_delta_log/_last_checkpoint";
@@ -108,7 +109,7 @@ pub(super) async fn capture(mesh: &impl Registers) -> Result<Vec<BackupRecord>, 
 
 async fn capture_names(mesh: &impl Registers) -> Result<Names, Failure> {
     let mut names = list_names(mesh, "").await?;
-    for round in 1..=ROUNDS {
+    for round in 1..=ROUNDS_FOR_TABLES {
         let mut earlier = std::mem::replace(&mut names, list_names(mesh, "").await?);
         let (tables, mut changed, mut has_vanished) = (tables_of(&names), BTreeSet::new(), false);
         for name in earlier.keys().chain(names.keys()).filter(|name| earlier.get(*name) != names.get(*name)) {
@@ -120,26 +121,23 @@ async fn capture_names(mesh: &impl Registers) -> Result<Names, Failure> {
             changed.extend(unit);
         }
         earlier.retain(|name, _| name.contains(LOG));
+        let mut may_lack_tables = false;
         for unit in inputs_first(&names, changed).into_iter().rev() {
             let (Unit::Table(name) | Unit::Stream(name)) = &unit;
             let was_there = matches!(unit, Unit::Table(_)) || names.contains_key(name);
             let is_there = read_unit(mesh, &unit, &tables, &mut names).await?;
             has_vanished |= !is_there;
-            if was_there && !is_there && round == ROUNDS {
-                say(format!(
-                    "warning: '{name}' was dropped or renamed just now, and may be missing from this snapshot"
-                ));
-            }
+            may_lack_tables |= was_there && !is_there;
         }
-        let may_lack_tables = joint_commits::complete(mesh, earlier, &mut names).await?;
-        if may_lack_tables && round == ROUNDS {
-            say("warning: a transaction has created a table just now, which may be missing from this snapshot");
-        }
-        if !has_vanished && !may_lack_tables {
-            break;
+        may_lack_tables |= joint_commits::complete(mesh, earlier, &mut names).await?;
+        if !may_lack_tables && (!has_vanished || round >= ROUNDS) {
+            return Ok(names);
         }
     }
-    Ok(names)
+    Err(Failure::mesh(
+        format!("tables were created, renamed or dropped during each of {ROUNDS_FOR_TABLES} listings of the mesh"),
+        "run the backup again when fewer tables come and go",
+    ))
 }
 
 /// Reads the latest state of a table or a stream. Returns whether it is still there.

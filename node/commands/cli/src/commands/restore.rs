@@ -281,7 +281,8 @@ fn say_what_is_left(report: &RestoreReport) {
     }
     for prefix in &report.paused_prefixes {
         let command = format!("shoal actor resume {prefix}");
-        say(format!("the actors are paused; start their alarms, messages and jobs with: {}", command.trim_end()));
+        let actors = if prefix.is_empty() { "the actors".to_owned() } else { format!("the actors in '{prefix}'") };
+        say(format!("{actors} are paused; start their alarms, messages and jobs with: {}", command.trim_end()));
     }
     for (view, statement) in &report.views_left_out {
         say(format!("'{view}' was not restored, since it would read the original data: {statement}"));

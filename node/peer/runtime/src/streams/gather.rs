@@ -81,7 +81,10 @@ impl Streams {
                 let ids = if is_written { Vec::new() } else { ids_of(&group) };
                 Ok::<_, Error>((self.find_requests(&source, &ids).await?, source, is_written))
             };
-            let (made, source, is_written) = match tried.await.map_err(|error| self.busy_if_contended(error)) {
+            // Rows that were computed from the source must be computed again after a conflict.
+            let is_blind = group.iter().all(|it| it.based_on.is_none());
+            let tried = tried.await.map_err(|error| if is_blind { self.busy_if_contended(error) } else { error });
+            let (made, source, is_written) = match tried {
                 Ok(tried) => tried,
                 Err(error) => return group.into_iter().for_each(|it| _ = it.answer.send(Err(error.clone()))),
             };

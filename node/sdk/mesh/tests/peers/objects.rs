@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::{mesh_of, peer, tasks};
+use crate::{WORDS, counts, mesh_of, peer, tasks};
 
 #[tokio::test]
 async fn files_and_folders_get_their_names_and_what_cannot_be_put_is_named() {
@@ -31,4 +31,14 @@ async fn files_and_folders_get_their_names_and_what_cannot_be_put_is_named() {
         std::os::unix::fs::symlink(&folder, folder.join("below/again")).unwrap();
         assert_eq!(mesh.put("b/", &folder).await.unwrap_err().hint(), "take the link away");
     }
+}
+
+#[tokio::test]
+async fn a_chunk_has_the_text_of_a_compressed_object() {
+    let [mesh] = mesh_of([peer(tasks())]).await;
+    let gzip =
+        b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x02\xff\x4b\x54\x48\x52\x48\xe4\x02\x00\xc8\x98\xfa\x86\x06\x00\x00\x00";
+    mesh.put_bytes("texts/a.txt.gz", &gzip[..]).await.unwrap();
+    mesh.put_bytes("texts/b.txt", "b c\n").await.unwrap();
+    assert_eq!(mesh.run(WORDS, "texts/").await.unwrap(), counts([("a", 2), ("b", 2), ("c", 1)]));
 }

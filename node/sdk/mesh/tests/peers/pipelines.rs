@@ -1,9 +1,11 @@
 //! Pipelines on real peers: arguments, operators, and their failures.
 
 use std::collections::HashMap;
+use std::hash::{Hash, Hasher};
 use std::num::ParseIntError;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use serde::{Deserialize, Serialize};
 use shoal_mesh::{Dataset, Pipeline, Sources, Tasks};
 
 use crate::{mesh_of, peer};
@@ -19,6 +21,17 @@ fn digits(from: &Sources, modulus: u64) -> Dataset<(u64, (String, Option<u64>))>
     texts.left_join(sums).sort()
 }
 
+/// A key whose hash is never the same, like one that hashes an address.
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+struct Unstable(u64);
+
+impl Hash for Unstable {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        static HASHES: AtomicU64 = AtomicU64::new(0);
+        HASHES.fetch_add(1, Relaxed).hash(state);
+    }
+}
+
 fn numbers(from: &Sources, case: String) -> Result<Dataset<u64>, ParseIntError> {
     static CALLS: AtomicU64 = AtomicU64::new(0);
     let from = from.partitions(2);
@@ -29,6 +42,7 @@ fn numbers(from: &Sources, case: String) -> Result<Dataset<u64>, ParseIntError> 
         "error before a panic" => parsed.map_partitions(|mut rows| [rows.next().unwrap()]),
         "panic" => from.range(0..2).map(|n| 1 / n),
         "impure" => from.range(0..CALLS.fetch_add(1, Relaxed)),
+        "unstable key" => from.range(0..200).map(|n| (Unstable(n % 2), n)).map_groups(|key, _| key.0),
         "no partitions" => from.range(0..2).repartition(0),
         "too long" => (0..100_000).fold(from.range(0..2), |rows, _| rows.map(|n| n)),
         "too wide" => (0..64).fold(from.range(0..2), |rows, _| rows.clone().union(rows)),
@@ -65,6 +79,7 @@ async fn a_faulty_pipeline_fails_with_its_cause_and_the_peer_runs_the_next() {
         ("error before a panic", "invalid digit"),
         ("panic", "pipelines.rs:"),
         ("impure", "built different datasets from the same arguments"),
+        ("unstable key", "Unstable have different hashes"),
         ("no partitions", "a shuffle has 1 to 4096 partitions, not 0"),
         ("too long", "chains at most 1000 operators"),
         ("too wide", "a union has at most 900 datasets"),

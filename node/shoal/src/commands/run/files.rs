@@ -75,11 +75,28 @@ pub(super) fn going_along(commands: &[&str], given: &[PathBuf]) -> Result<Vec<Lo
     files.into_iter().map(local).collect()
 }
 
-/// The files of this machine that commands name by an absolute path, but for the system's. They do not go along.
-pub(super) fn staying_behind<'a>(commands: &[&'a str]) -> BTreeSet<&'a str> {
+/// A hash of the files that commands name by an absolute path, and that therefore do not go along.
+///
+/// Leaves out the system's files and the targets of redirections. Empty if no file is left.
+pub(super) fn hash_staying_behind(commands: &[&str]) -> Result<String, Failure> {
     let is_own = |word: &str| !["/bin/", "/dev/", "/proc/", "/usr/"].iter().any(|system| word.starts_with(system));
-    let words = commands.iter().flat_map(|command| command.split(is_between_words));
-    words.filter(|word| word.starts_with('/') && is_own(word) && Path::new(word).is_file()).collect()
+    let mut read = BTreeSet::new();
+    for (index, part) in commands.iter().flat_map(|command| command.split('>').enumerate()) {
+        let words = part.split(is_between_words).filter(|word| !word.is_empty()).skip(usize::from(index > 0));
+        read.extend(words.filter(|word| word.starts_with('/') && is_own(word) && Path::new(word).is_file()));
+    }
+    let mut all = blake3::Hasher::new();
+    for path in &read {
+        let hash = fs::File::open(path).and_then(|file| Ok(blake3::Hasher::new().update_reader(file)?.finalize()));
+        let hash = hash.map_err(|error| {
+            Failure::usage(
+                format!("--reuse cannot see whether '{path}' has changed: {error}"),
+                "give a --reuse-version",
+            )
+        })?;
+        all.update(hash.as_bytes());
+    }
+    Ok(if read.is_empty() { String::new() } else { all.finalize().to_string() })
 }
 
 /// Whether a file begins with `#!`. Hadoop runs such a mapper whatever its mode.

@@ -1,6 +1,6 @@
 //! Saves the files that a job's processes have left, below the working directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -21,8 +21,8 @@ pub(super) struct LeftFiles {
     staged: BTreeMap<String, TempPath>,
     /// The file that is arriving, with its name in the answer.
     open: Option<(String, File)>,
-    /// A path that several processes have written.
-    repeated: Option<String>,
+    /// The paths that several processes have written.
+    repeated: BTreeSet<String>,
 }
 
 impl LeftFiles {
@@ -41,7 +41,7 @@ impl LeftFiles {
                     .map_err(failed)?
                     .into_parts();
                 if self.staged.insert(path.to_owned(), staged).is_some() {
-                    self.repeated = Some(path.to_owned());
+                    self.repeated.insert(path.to_owned());
                 }
                 &mut open.insert((name.to_owned(), file)).1
             }
@@ -52,9 +52,14 @@ impl LeftFiles {
 
     /// Saves all files, or none if one would replace a file of the user. `command` is the one that has left them.
     pub(super) fn save(self, command: &str) -> Result<(), Failure> {
-        if let Some(path) = self.repeated.filter(|_| command.contains(">>")) {
-            let what = format!("each process has its own '{path}', so what they append cannot be saved");
-            return Err(Failure::request(what, "print the lines instead, and redirect the output of shoal run"));
+        // The last file is the local result only if each process overwrites the others'.
+        let is_empty = |path: &str| fs::metadata(&self.staged[path]).is_ok_and(|file| file.len() == 0);
+        if let Some(path) = self.repeated.iter().find(|path| !overwrites(command, path) && !is_empty(path)) {
+            return Err(Failure::request(
+                format!("each process has its own '{path}', so what they add to it cannot be saved"),
+                "print the lines and redirect the output of shoal run, or name a file for each input; \
+                 write scratch files to $TMPDIR",
+            ));
         }
         let mut moves = Vec::new();
         for (path, staged) in self.staged {
@@ -75,6 +80,13 @@ impl LeftFiles {
             .into_iter()
             .try_for_each(|(staged, path)| put(staged, &path).map_err(|it| Failure::file("save", &path, &it)))
     }
+}
+
+/// Whether a command truncates a file with `>`.
+fn overwrites(command: &str, path: &str) -> bool {
+    let is_around = |c: char| c.is_whitespace() || "'\";|&()".contains(c);
+    let is_target = |rest: &str| rest.split(is_around).find(|word| !word.is_empty()) == Some(path);
+    command.split(">>").any(|part| part.split('>').skip(1).any(is_target))
 }
 
 /// What lies where a file is to be saved.

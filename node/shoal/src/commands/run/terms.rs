@@ -3,11 +3,10 @@
 use clap::Args;
 use shoal_cli::failover::Failover;
 use shoal_cli::failure::Failure;
-use shoal_cli::program_report::tell;
 use shoal_cli::units;
 use shoal_types::{JobTerms, ProgramNeeds};
 
-use super::files::staying_behind;
+use super::files::hash_staying_behind;
 use super::variables::Inheritance;
 use crate::commands::packages::{Retention, store_packages};
 
@@ -43,14 +42,12 @@ pub(super) struct TermFlags {
 }
 
 impl TermFlags {
-    /// Warns of files that can change without a change of any result's key, unless a version stands for them.
-    pub(super) fn warn_of_unseen_files(&self, commands: &[&str]) {
+    /// Without a version, the files that do not go along stand for one, so that a change invalidates the results.
+    pub(super) fn default_version(&mut self, commands: &[&str]) -> Result<(), Failure> {
         if self.reuse && self.reuse_version.is_none() {
-            for path in staying_behind(commands) {
-                tell(&format!("warning: --reuse does not see changes of '{path}', which does not go along\n"));
-                tell("hint: send it with --file and leave out its folder in the command, or give a --reuse-version\n");
-            }
+            self.reuse_version = Some(hash_staying_behind(commands)?);
         }
+        Ok(())
     }
 
     pub(super) fn inheritance(&self, is_local: bool) -> Inheritance {
@@ -68,7 +65,7 @@ impl TermFlags {
         terms.needs.memory_bytes = self.reserve_memory.unwrap_or(0);
         terms.needs.labels = self.label.iter().cloned().collect();
         terms.needs.concurrency = self.concurrency;
-        terms.reuse = self.reuse.then(|| self.reuse_version.clone().unwrap_or_default());
+        terms.reuse.clone_from(&self.reuse_version);
         Ok(terms)
     }
 }

@@ -107,6 +107,20 @@ impl FileMemo {
         self.lines.extend(lines.map(|it| (name, it)));
     }
 
+    /// Has a file read on behind these bytes.
+    pub(super) fn read_on_after(&mut self, file: &StoredFile, taken: &[u8]) {
+        self.insert(file, Some(TakenPrefix::of(taken)));
+        self.entries.insert(hash(&file.file.name), [0; 8]);
+    }
+
+    /// Whether `bytes` have neither the first nor the last record that was taken, so that they are another file and
+    /// not an edit. A first record that several files have, such as a banner, does not count.
+    pub(super) fn is_unrelated(&self, taken: TakenPrefix, bytes: &[u8]) -> bool {
+        let has = |record: &[u8]| lines_of(bytes).any(|line| hash::<4>(line) == record);
+        let is_shared = |record: &[u8]| self.lines.values().filter(|it| it.starts_with(record)).nth(1).is_some();
+        taken.lines.is_some_and(|ends| !has(&ends[4..]) && (!has(&ends[..4]) || is_shared(&ends[..4])))
+    }
+
     /// Returns whether the name is new.
     pub(super) fn insert(&mut self, file: &StoredFile, taken: Option<TakenPrefix>) -> bool {
         let key = hash(&file.file.name);
@@ -152,11 +166,6 @@ impl TakenPrefix {
     pub(super) fn length_in(self, bytes: &[u8]) -> Option<usize> {
         let taken = bytes.get(..length_of(self.digest))?;
         (digest(taken.len(), blake3::Hasher::new().update(taken)) == self.digest).then_some(taken.len())
-    }
-
-    /// Whether `bytes` have neither its first nor its last record, so that they are another file and not an edit.
-    pub(super) fn is_unrelated_to(self, bytes: &[u8]) -> bool {
-        self.lines.is_some_and(|known| lines_of(bytes).all(|line| !known.as_chunks::<4>().0.contains(&hash(line))))
     }
 }
 

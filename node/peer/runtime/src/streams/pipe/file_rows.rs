@@ -61,7 +61,9 @@ impl Pipe {
             };
             let start = match taken.length_in(&bytes) {
                 Some(start) => start,
-                None if taken.is_unrelated_to(&bytes) => {
+                // It may be a renamed file, which only a listing shows.
+                None if read.file.etag != listed.etag => return Ok(None),
+                None if memo.is_unrelated(taken, &bytes) => {
                     (read.is_successor, read.taken) = (true, Some(TakenPrefix::of(&[])));
                     0
                 }

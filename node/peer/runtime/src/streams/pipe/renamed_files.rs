@@ -1,9 +1,9 @@
 //! Recognizes the files of a folder that were renamed, as logs are when they are rotated.
 //!
 //! A file is a renamed one if it has the content that was taken under a name which no longer has it. A copy beside its
-//! original is another file.
+//! original is another file, unless its name is derived from the original's.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use shoal_ports::{StoredFile, TableStore};
@@ -11,6 +11,7 @@ use shoal_types::{Error, Result};
 
 use super::Pipe;
 use super::file_memo::{FileMemo, hash};
+use super::text_file::whole_lines;
 use crate::streams::append::APPEND_BYTES_MAX;
 
 impl Pipe {
@@ -23,7 +24,8 @@ impl Pipe {
         listed: &[StoredFile],
         memo: &mut FileMemo,
     ) -> Result<bool> {
-        let (known, changed): (Vec<_>, Vec<_>) = listed.iter().partition(|file| memo.has_version(file));
+        let (known, mut changed): (Vec<_>, Vec<_>) = listed.iter().partition(|file| memo.has_version(file));
+        changed.sort_by_key(|file| &file.file.name);
         let names = |files: &[&StoredFile]| files.iter().map(|file| hash(&file.file.name)).collect::<BTreeSet<_>>();
         let has_missing = || !memo.displaced(&(&names(&known) | &names(&changed))).is_empty();
         let rewritten: Vec<_> = changed.iter().filter(|file| memo.has_name(file)).collect();
@@ -56,6 +58,49 @@ impl Pipe {
         }
         memo.rename(&moves);
         Ok(!moves.is_empty())
+    }
+
+    /// Divides the lines of a file and of its copy between the two, so that each is read once. Returns whether there
+    /// were any copies.
+    ///
+    /// A copy has the name of its original with a suffix, as `app.log.1` or `app.log.1.gz`, and begins alike. It gives
+    /// the lines that have not been taken yet, since the original is about to be truncated or removed.
+    pub(super) async fn follow_copies(
+        &self,
+        store: &dyn TableStore,
+        listed: &[StoredFile],
+        memo: &mut FileMemo,
+    ) -> Result<bool> {
+        let by_name: BTreeMap<&str, _> = listed.iter().map(|file| (file.file.name.as_str(), file)).collect();
+        let mut has_copies = false;
+        for (name, copy) in &by_name {
+            let stems = name.rmatch_indices(['.', '-', '_']).map(|(at, _)| &name[..at]);
+            let originals: Vec<_> = stems.filter_map(|stem| by_name.get(stem)).collect();
+            if originals.is_empty() || memo.has_version(copy) {
+                continue;
+            }
+            let text = self.read_text(store, copy).await?;
+            let taken_of = |memo: &FileMemo, file, text: &[u8]| memo.taken(file)?.length_in(text);
+            if text.is_empty() || text.contains(&0) || memo.has_name(copy) && taken_of(memo, copy, &text).is_some() {
+                continue;
+            }
+            for original in originals {
+                let whole = self.read_text(store, original).await?;
+                let Some(taken) = taken_of(memo, original, &whole) else { continue };
+                if !(whole.starts_with(&text) || taken > 0 && text.starts_with(&whole)) {
+                    continue;
+                }
+                let common = if text == whole { text.len() } else { whole_lines(&text[..text.len().min(whole.len())]) };
+                memo.retire(hash(name));
+                memo.read_on_after(copy, &text[..taken.min(text.len())]);
+                if common > taken {
+                    memo.read_on_after(original, &whole[..common]);
+                }
+                has_copies = true;
+                break;
+            }
+        }
+        Ok(has_copies)
     }
 
     /// Reads a file without its compression. One that is too long reads as empty, and a damaged one as it is.
