@@ -174,6 +174,9 @@ def test_a_rotated_log_and_its_successor_give_each_line_once(mesh: Streams) -> N
     mesh.holds("@/t", range(8))
     put_file(mesh, "copy.jsonl", lines(6, 7))
     mesh.holds("@/t", [*range(8), 6, 7])
+    # It is uploaded several listings after its successor.
+    put_file(mesh, "app-0.jsonl", lines(5, 8))
+    mesh.holds("@/t", [*range(9), 6, 7])
     assert mesh.rows("FROM '@/t.errors'") == []
 
 

@@ -1,6 +1,7 @@
 //! What a source has taken of each file that is still in its folder.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use shoal_ports::StoredFile;
@@ -9,6 +10,9 @@ use shoal_stored::{Kind, Stored};
 use super::text_file::{first_byte, is_line_break};
 
 pub(super) type Key = [u8; 16];
+
+/// How long a replaced file is awaited under another name, as when a rotated folder is uploaded name by name.
+const RETIRED_FOR: Duration = Duration::from_mins(5);
 
 /// The hash of each file's name, with that of its version. A file that can be read on has a second entry, under the
 /// complement of that hash: its [`TakenPrefix`].
@@ -19,9 +23,12 @@ pub(super) struct FileMemo {
     /// The [`TakenPrefix::lines`] of each file, under the hash of its name.
     #[serde(with = "packed_entries", default)]
     lines: BTreeMap<Key, [u8; 8]>,
-    /// The entries that the last listing had no file for.
+    /// The entries that the last listing had no file for, and since when.
     #[serde(skip)]
-    missed: BTreeSet<Key>,
+    missed: BTreeMap<Key, Duration>,
+    /// The former name of each entry whose file was replaced.
+    #[serde(skip)]
+    retired: BTreeMap<Key, Key>,
 }
 
 impl Stored for FileMemo {
@@ -43,6 +50,7 @@ pub(super) struct DisplacedFiles {
     by_version: BTreeMap<[u8; 8], Vec<Key>>,
     by_prefix: BTreeMap<u64, Vec<Key>>,
     claimed: BTreeSet<Key>,
+    retired: BTreeMap<Key, Key>,
 }
 
 impl FileMemo {
@@ -72,7 +80,7 @@ impl FileMemo {
 
     /// The entries of all names but those that still have their content.
     pub(super) fn displaced(&self, in_place: &BTreeSet<Key>) -> DisplacedFiles {
-        let mut displaced = DisplacedFiles::default();
+        let mut displaced = DisplacedFiles { retired: self.retired.clone(), ..DisplacedFiles::default() };
         let is_displaced = |key: Key| !in_place.contains(&key) && !in_place.contains(&complement(key));
         // Without its name, a version cannot be told from a prefix. Only the right reading ever matches.
         for (key, value) in self.entries.iter().filter(|(key, _)| is_displaced(**key)) {
@@ -94,7 +102,9 @@ impl FileMemo {
     /// Frees a name. Its entry is kept as that of a missing file, since its content may yet appear elsewhere.
     pub(super) fn retire(&mut self, name: Key) {
         let entry = self.remove(name);
-        self.put(hash([&name[..], &entry[0].unwrap_or_default()].concat()), entry);
+        let key = hash([&name[..], &entry[0].unwrap_or_default()].concat());
+        self.put(key, entry);
+        self.retired.insert(key, name);
     }
 
     fn remove(&mut self, name: Key) -> [Option<[u8; 8]>; 3] {
@@ -132,13 +142,17 @@ impl FileMemo {
     }
 
     /// Forgets the names that two listings in a row have lacked. Returns whether there were any.
-    pub(super) fn forget_missing(&mut self, listed: &[StoredFile]) -> bool {
+    pub(super) fn forget_missing(&mut self, listed: &[StoredFile], now: Duration) -> bool {
         let present: BTreeSet<Key> = listed.iter().map(|it| hash(&it.file.name)).collect();
         let (is_present, before) =
             (|key: &Key| present.contains(key) || present.contains(&complement(*key)), self.entries.len());
-        self.entries.retain(|key, _| is_present(key) || !self.missed.contains(key));
+        let is_retired = |key: &Key| self.retired.contains_key(key) || self.retired.contains_key(&complement(*key));
+        let is_awaited = |key: &Key| self.missed.get(key).is_none_or(|at| is_retired(key) && now < *at + RETIRED_FOR);
+        self.entries.retain(|key, _| is_present(key) || is_awaited(key));
         self.lines.retain(|key, _| self.entries.contains_key(key));
-        self.missed = self.entries.keys().copied().filter(|key| !is_present(key)).collect();
+        self.retired.retain(|key, _| self.entries.contains_key(key));
+        let missing = self.entries.keys().filter(|key| !is_present(key));
+        self.missed = missing.map(|key| (*key, self.missed.get(key).copied().unwrap_or(now))).collect();
         self.entries.len() < before
     }
 
@@ -176,12 +190,15 @@ impl DisplacedFiles {
 
     /// Returns the earlier name of a file that has not changed since it was taken. Each is returned once.
     pub(super) fn claim_version(&mut self, file: &StoredFile) -> Option<Key> {
-        let names = self.by_version.get_mut(&hash(&file.etag))?;
-        std::iter::from_fn(|| names.pop()).find(|name| self.claimed.insert(*name))
+        let (version, mut name) = (hash(&file.etag), None);
+        while name.is_none_or(|name| !self.claim(name, file)) {
+            name = Some(self.by_version.get_mut(&version)?.pop()?);
+        }
+        name
     }
 
     /// The same for a text that begins with what was taken of a file. The longest match wins.
-    pub(super) fn claim_prefix(&mut self, text: &[u8]) -> Option<Key> {
+    pub(super) fn claim_prefix(&mut self, file: &StoredFile, text: &[u8]) -> Option<Key> {
         let (mut hasher, mut length, mut matches) = (blake3::Hasher::new(), 0, Vec::new());
         while let Some((next, _)) = self.by_prefix.range((length as u64 + 1) << 32..).next()
             && let Some(more) = text.get(length..length_of(*next))
@@ -189,7 +206,12 @@ impl DisplacedFiles {
             length += more.len();
             matches.extend(self.by_prefix.get(&digest(length, hasher.update(more))).into_iter().flatten().copied());
         }
-        matches.into_iter().rev().find(|name| self.claimed.insert(*name))
+        matches.into_iter().rev().find(|name| self.claim(*name, file))
+    }
+
+    /// Content that returns to its own name has been written again.
+    fn claim(&mut self, name: Key, file: &StoredFile) -> bool {
+        self.retired.get(&name) != Some(&hash(&file.file.name)) && self.claimed.insert(name)
     }
 }
 

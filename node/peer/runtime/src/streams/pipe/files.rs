@@ -78,7 +78,8 @@ impl Pipe {
             let mut files = list(&*store, folder).await?;
             let has_renames = Box::pin(self.follow_renames(&*store, &files, &mut memo)).await?;
             let has_copies = Box::pin(self.follow_copies(&*store, &files, &mut memo)).await?;
-            let (is_memo_changed, now) = (memo.forget_missing(&files) || has_renames || has_copies, self.now());
+            let now = self.now();
+            let is_memo_changed = memo.forget_missing(&files, now) || has_renames || has_copies;
             files.retain(|it| !memo.has_version(it));
             files.sort_by_key(|it| it.modified_ms);
             waiting.observe(&files, now);

@@ -51,7 +51,7 @@ impl Pipe {
                 continue;
             }
             let earlier = match displaced.claim_version(file) {
-                None => displaced.claim_prefix(&self.read_text(store, file).await?),
+                None => displaced.claim_prefix(file, &self.read_text(store, file).await?),
                 unchanged => unchanged,
             };
             moves.extend(earlier.map(|earlier| (earlier, name)));
