@@ -199,7 +199,10 @@ def test_a_log_and_its_copies_give_each_line_once_while_they_exist_together(mesh
     put_file(mesh, "app.log", lines(6))
     mesh.holds("@/t", [0, *range(7)])
     eventually(lambda: mesh.state("@/t")["behind_rows"], 0)
-    assert mesh.rows("SELECT count(*) FROM '@/t' UNION ALL SELECT count(*) FROM '@/t.errors' ORDER BY 1") == [(0,), (8,)]
+    assert mesh.rows("SELECT count(*) FROM '@/t' UNION ALL SELECT count(*) FROM '@/t.errors' ORDER BY 1") == [
+        (0,),
+        (8,),
+    ]
 
 
 def test_a_new_field_is_counted_and_a_misspelt_column_sets_its_records_aside(mesh: Streams) -> None:

@@ -14,6 +14,9 @@ pub(super) type Key = [u8; 16];
 /// How long a replaced file is awaited under another name, as when a rotated folder is uploaded name by name.
 const RETIRED_FOR: Duration = Duration::from_mins(5);
 
+/// Matches the version of no file.
+const UNREAD_VERSION: [u8; 8] = [0; 8];
+
 /// The hash of each file's name, with that of its version. A file that can be read on has a second entry, under the
 /// complement of that hash: its [`TakenPrefix`].
 #[derive(Default, Serialize, Deserialize)]
@@ -120,7 +123,12 @@ impl FileMemo {
     /// Has a file read on behind these bytes.
     pub(super) fn read_on_after(&mut self, file: &StoredFile, taken: &[u8]) {
         self.insert(file, Some(TakenPrefix::of(taken)));
-        self.entries.insert(hash(&file.file.name), [0; 8]);
+        self.entries.insert(hash(&file.file.name), UNREAD_VERSION);
+    }
+
+    /// Whether a file has not been read since [`Self::read_on_after`].
+    pub(super) fn is_unread(&self, file: &StoredFile) -> bool {
+        self.entries.get(&hash(&file.file.name)) == Some(&UNREAD_VERSION)
     }
 
     /// Whether `bytes` have neither the first nor the last record that was taken, so that they are another file and

@@ -81,17 +81,21 @@ impl Pipe {
             }
             let text = self.read_text(store, copy).await?;
             let taken_of = |memo: &FileMemo, file, text: &[u8]| memo.taken(file)?.length_in(text);
-            if text.is_empty() || text.contains(&0) || memo.has_name(copy) && taken_of(memo, copy, &text).is_some() {
+            let own = taken_of(memo, copy, &text).filter(|_| memo.has_name(copy));
+            if text.is_empty() || text.contains(&0) || own.is_some() && memo.is_unread(copy) {
                 continue;
             }
             for original in originals {
                 let whole = self.read_text(store, original).await?;
                 let Some(taken) = taken_of(memo, original, &whole) else { continue };
-                if !(whole.starts_with(&text) || taken > 0 && text.starts_with(&whole)) {
+                let is_copy = whole.starts_with(&text) || taken > 0 && text.starts_with(&whole);
+                if !is_copy || own > Some(taken.min(text.len())) {
                     continue;
                 }
                 let common = if text == whole { text.len() } else { whole_lines(&text[..text.len().min(whole.len())]) };
-                memo.retire(hash(name));
+                if own.is_none() {
+                    memo.retire(hash(name));
+                }
                 memo.read_on_after(copy, &text[..taken.min(text.len())]);
                 if common > taken {
                     memo.read_on_after(original, &whole[..common]);
