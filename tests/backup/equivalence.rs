@@ -12,7 +12,7 @@ const SETUP: &str = "
 
 const CONTENTS: &str = "
     FROM shop.orders ORDER BY id; FROM shop.log ORDER BY n; FROM shop.total; FROM live.stock ORDER BY id; FROM live.sums;
-    SELECT version, operation FROM (DESCRIBE HISTORY shop.log)";
+    DESCRIBE shop.log";
 
 /// The kinds of commands. Each kind has few variants, so that request ids, keys and names are used again.
 const KINDS: u8 = 10;

@@ -59,7 +59,8 @@ fn work_skips_an_unfit_peer_and_survives_the_deaths_of_a_peer_and_its_submitter(
     program.kill();
     gate.open();
     wait("the attached job to end", || state() != "running");
-    assert_eq!(state(), "cancelled");
+    assert_eq!(state(), "failed");
+    assert_mentions(&mesh.json(&["job", "show", &attached, "--json"]).to_string(), &["it is not detached"]);
     wait("the detached job to end", || mesh.json(&["job", "show", &job, "--json"])["state"] == "done");
     assert_mentions(&mesh.ok(&["job", "logs", &job]), &["waiting at the gate"]);
     wait("the alarm to send its letter", || mesh.ok(&["actor", "ls"]).contains("logs/copy"));

@@ -126,7 +126,9 @@ async fn run_command(mesh: &Mesh, line: &str) -> Result<String> {
     Ok(match command {
         "editions" => format!("{:?}", mesh.run(EDITION, [(); 4]).await?),
         "variable" => format!("{:?}", mesh.call(VARIABLE, argument.to_owned()).await?),
-        "attach" => mesh.submit(WAIT, [PathBuf::from(argument)]).await.map(ManuallyDrop::new)?.id().to_string(),
+        "attach" => {
+            ManuallyDrop::new(mesh.submit(WAIT, [PathBuf::from(argument)]).store_in("late/").await?).id().to_string()
+        }
         "wait-for-peers" => mesh.wait_for_peers(argument.parse().unwrap_or(1)).await.map(|()| "done".into())?,
         "abort" => format!("{:?}", mesh.run(ABORT, [()]).await?),
         "count" => {

@@ -73,17 +73,19 @@ repeating.post("too early").result()
     mesh[1].run("actor", "resume", "shop/paused/")
     mesh.until_rows(0, "FROM shop.entries", 4)
 
-    # The new package calls the stored code, and then replaces it.
-    after = """
+    # The new package opens the actors with the same code, and then with edited code.
+    unchanged = """
 print(mesh.named_actor(Timer, "shop/timer").post("old code").result())
 while len(mesh.named_actor(Ledger, "shop/ledger").read().result()[0]) < 5:
     pass
+"""
+    edited = """
 mesh.replace_actor_code(Ledger, "shop/")
-mesh.replace_actor_code(Timer, "shop/")
 print(mesh.named_actor(Timer, "shop/timer").post("new code").result())
 mesh.retry_dead_letters("shop/ledger")
 """
-    assert run_python(mesh[2], ACTORS.format(edition=2) + after).split() == ["1", "2"]
+    assert run_python(mesh[2], ACTORS.format(edition=1) + unchanged).split() == ["1"]
+    assert run_python(mesh[2], ACTORS.format(edition=2) + edited).split() == ["2"]
     mesh.until_rows(0, "FROM shop.entries", 7)
 
     editions = dict.fromkeys(["first", "repeating alarm", "single alarm", "unsent", "old code"], 1)
