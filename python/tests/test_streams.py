@@ -226,7 +226,8 @@ def test_a_sink_waits_while_its_table_is_dropped(mesh: shoal.Mesh) -> None:
 def test_a_sink_compacts_its_table(mesh: shoal.Mesh) -> None:
     mesh.sql("CREATE TABLE kept.t PARTITIONED BY (p) AS SELECT 0 AS n, value AS p FROM range(5)")
     mesh.sql("CREATE SOURCE kept.s (n BIGINT, p BIGINT)")
-    mesh.sql("CREATE SINK kept.out FROM kept.s WITH (connector = 'delta', table = 'kept.t', interval = '100 ms')")
+    options = "connector = 'delta', table = 'kept.t', keep_rows = 'true', interval = '100 ms'"
+    mesh.sql(f"CREATE SINK kept.out FROM kept.s WITH ({options})")
 
     def is_delivered() -> bool:
         counts = {it.name: it.rows for it in mesh.streams()}
