@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import glob
 import importlib
 import logging
 import os
+import sqlite3
 import tempfile
 import time
 from pathlib import Path
@@ -17,7 +19,7 @@ import pytest
 from joblib import Parallel, delayed
 
 import shoal
-from shoal._calls.left_files import Destination
+from shoal._calls.left_files import Destination, _writers
 from shoal._worker.left_files import CALL_BYTES_MAX
 
 from .conftest import Write
@@ -237,3 +239,46 @@ def test_scratch_files_and_those_of_a_failed_call_are_not_saved(workers: shoal.M
     for future in [workers.submit(time.sleep, 0.1) for _ in range(6)]:
         future.result()
     assert not files()
+
+
+@pytest.mark.parametrize(
+    "search",
+    [
+        lambda: glob.glob("data/*.csv"),
+        lambda: list(glob.iglob("**/*.csv", recursive=True)),
+        lambda: glob.glob("*.csv", root_dir="data"),
+        lambda: sorted(Path("data").glob("*.csv")),
+        lambda: list(Path().rglob("a[[]1].csv")),
+        lambda: list(Path().iterdir()),
+        lambda: os.listdir(),
+        lambda: [names for _, _, names in os.walk("data")],
+        lambda: os.path.exists("data/a[1].csv"),
+        lambda: os.path.isdir(os.path.abspath("data")),
+        lambda: Path("data/a[1].csv").is_file(),
+    ],
+)
+def test_a_search_that_would_find_a_file_of_the_program_is_refused(workers: shoal.Mesh, search: Any) -> None:
+    assert not workers.submit(search).result()
+    save("data/a[1].csv")
+    with pytest.raises(shoal.Error, match="did not find your data"):
+        workers.submit(search).result()
+
+
+def test_a_call_may_make_what_it_has_missed_but_loses_no_update_of_an_earlier_run(workers: shoal.Mesh) -> None:
+    def cached(text: str) -> None:
+        if not os.path.exists("out"):
+            os.mkdir("out")
+        if not os.path.exists("out/cache"):
+            save("out/cache", text)
+
+    def create(name: str) -> None:
+        with contextlib.closing(sqlite3.connect("db")) as database:
+            database.execute(f"CREATE TABLE {name} (n)")
+
+    workers.submit(cached, "one").result()
+    workers.submit(create, "one").result()
+    _writers.clear()
+    workers.submit(cached, "one").result()
+    for function in (cached, create):
+        with pytest.raises(shoal.Error, match="without seeing"):
+            workers.submit(function, "two").result()

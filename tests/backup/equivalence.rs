@@ -12,7 +12,7 @@ const SETUP: &str = "
 
 const CONTENTS: &str = "
     FROM shop.orders ORDER BY id; FROM shop.log ORDER BY n; FROM shop.total; FROM live.stock ORDER BY id; FROM live.sums;
-    DESCRIBE shop.log";
+    DESCRIBE shop.log; FROM shop.log VERSION AS OF 1";
 
 /// The kinds of commands. Each kind has few variants, so that request ids, keys and names are used again.
 const KINDS: u8 = 10;
@@ -69,6 +69,23 @@ fn compare(seed: u64, before: usize, after: usize) {
 #[test]
 fn a_restored_mesh_answers_as_its_original() {
     compare(0, 6, 10);
+}
+
+#[test]
+fn after_a_partial_restore_a_repeated_write_is_made_once_in_each_table() {
+    let meshes = [Mesh::of(1), Mesh::of(1)];
+    let ([original, restored], folder) = (meshes.each_ref().map(|mesh| &mesh.peers[0]), meshes[0].path("saved"));
+    let load = |peer: &Peer| {
+        for table in ["shop.kept", "shop.lost"] {
+            peer.ok(&["sql", &format!("CREATE TABLE IF NOT EXISTS {table} (n INT)")]);
+            peer.ok(&["sql", "--request-id", table, &format!("INSERT INTO {table} VALUES (1)")]);
+        }
+    };
+    load(original);
+    original.ok(&["backup", &folder]);
+    restored.ok(&["restore", &folder, "--only", "shop/kept"]);
+    load(restored);
+    assert_eq!(restored.ok(&["sql", "FROM shop.kept UNION ALL FROM shop.lost", "--format", "csv"]), "n\n1\n1\n");
 }
 
 #[test]

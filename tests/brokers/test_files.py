@@ -194,6 +194,7 @@ def test_a_log_and_its_copies_give_each_line_once_while_they_exist_together(mesh
     put_file(mesh, "app.log.1.gz", gzip.compress(lines(0, 1, 2)))
     put_file(mesh, "app.log-monday", lines(0, 3))
     put_file(mesh, "app.log", lines(0, 3, 4, 5))
+    put_file(mesh, "app-2027-01-09.log", lines(0, 3, 4, 5))
     mesh.holds("@/t", [0, *range(6)])
     mesh.run("rm", "@/inbox/app.log.1")
     put_file(mesh, "app.log", lines(6))

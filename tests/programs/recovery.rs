@@ -187,6 +187,12 @@ fn the_files_of_a_printing_job_are_saved_and_others_fail_their_job() {
             let (_, told) = site.fails(&[&["--each", "list"], options].concat());
             assert!(told.contains(cause) && read("log").is_none(), "{told}");
         }
+
+        site.file("list", "a\n");
+        for command in ["echo {} >>log", "printf 'SQLite format 3\\0{}' >db"] {
+            site.run(&["--each", "list", command]);
+            assert!(site.fails(&["--each", "list", command]).1.contains("what an earlier run had written"));
+        }
     });
 }
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import glob
 import itertools
 import os
 import sys
@@ -39,6 +40,9 @@ class Destination(NamedTuple):
 
     def save(self, function: str, files: list[LeftFile]) -> None:
         """Saves the files, or none if one would replace a file of the user. Later work wins a name."""
+        for pattern in (name for name, _, _, mode in files if mode == "missed"):
+            self._refuse_match(function, pattern)
+        files = [file for file in files if file[3] != "missed"]
         with _lock:
             try:
                 paths = [self._path_of(name) for name, *_ in files]
@@ -52,6 +56,16 @@ class Destination(NamedTuple):
                     self._write(path, file)
             except OSError as error:
                 raise Error(f"cannot save the files that '{function}' wrote: {error}") from None
+
+    def _refuse_match(self, function: str, pattern: str) -> None:
+        """The local call would have found what the pattern matches here."""
+        if self.folder is not None:
+            for path in glob.iglob(os.path.join(glob.escape(self.folder), pattern), recursive=True):
+                raise Error(
+                    f"'{function}' looked for {pattern} in its own empty folder, and so did not find your "
+                    f"{os.path.relpath(path, self.folder)}",
+                    "search in your program and pass it what it needs, or use a path that the peers share",
+                )
 
     def _path_of(self, name: str) -> Path:
         if self.folder is None:
@@ -106,7 +120,7 @@ def _would_replace_own(path: Path, file: LeftFile) -> bool:
 
 def _may_lose_update(path: Path, file: LeftFile) -> bool:
     _, content, _, mode = file
-    return mode == "create" and path in _writers and path.exists() and _differs(path, content)
+    return (mode == "update" or (mode == "create" and path in _writers)) and path.exists() and _differs(path, content)
 
 
 def _differs(path: Path, content: bytes) -> bool:

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import os
-import sys
 import time
-import types
 from typing import Any, TypedDict
 
-from .module_table import own_module_names
+from .module_table import is_called_by_own_code
 from .refusal import Refusal
 
 #: Modules whose frames lie between a reader and ``os.environ``.
-_ACCESSORS = ("os", "collections.abc", "_collections_abc", __name__)
+_ACCESSORS = ("os", "posixpath", "collections.abc", "_collections_abc", __name__)
 
 #: The variables that only the program has.
 withheld: frozenset[str] = frozenset()
@@ -51,17 +49,10 @@ class checked_reads:
 class _GuardedEnviron(os._Environ):  # type: ignore[type-arg]
     def __getitem__(self, name: str) -> Any:
         global _first_read
-        if name in withheld and self.encodekey(name) not in self._data and _is_read_by_own_code():  # type: ignore[attr-defined]
+        if name in withheld and self.encodekey(name) not in self._data and is_called_by_own_code(_ACCESSORS):  # type: ignore[attr-defined]
             _first_read = _first_read or name
             raise _refusal(name)
         return super().__getitem__(name)
-
-
-def _is_read_by_own_code() -> bool:
-    frame: types.FrameType | None = sys._getframe()
-    while frame is not None and frame.f_globals.get("__name__") in _ACCESSORS:
-        frame = frame.f_back
-    return frame is not None and frame.f_globals.get("__name__", "__main__") in own_module_names
 
 
 def _refusal(name: str) -> Refusal:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import stat
 from collections.abc import Iterator
@@ -9,6 +10,7 @@ from contextlib import suppress
 
 from .open_files import Mode, OpenFiles
 from .refusal import Refusal
+from .searches import Searches
 
 #: The most files that one call or task may leave, and their most bytes together.
 FILES_MAX = 10_000
@@ -23,6 +25,8 @@ LeftFile = tuple[str, bytes, bool, Mode]
 
 #: Libraries download to these folders of the home folder.
 _DOWNLOAD_FOLDERS = frozenset({"gensim-data", "nltk_data", "scikit_learn_data", "tensorflow_datasets"})
+#: The headers of SQLite and DuckDB, with their offsets. Both update a database that exists.
+_DATABASE_HEADERS = ((b"SQLite format 3\0", 0), (b"DUCK", 8))
 _ELSEWHERE = "write results to a URL or a shared file system, and scratch files to TMPDIR"
 
 
@@ -36,10 +40,12 @@ class LeftFiles:
         #: The size and modification time of the files that the program has, or that a constructor has made.
         self._known: dict[str, tuple[int, int]] = {}
         self._open = OpenFiles(self._folder)
+        self._searches = Searches(self._folder)
 
     def collect(self, bytes_max: int) -> list[LeftFile]:
         """Reads the new files. Raises a refusal if they are too large, or lie in the home folder."""
-        if self._open.is_idle() and _is_untouched(self._folder) and _is_untouched(self._home):
+        missed = self._searches.take_missed()
+        if not missed and self._open.is_idle() and _is_untouched(self._folder) and _is_untouched(self._home):
             return []
         if beside := self._take_from_home():
             what = f"files in the home folder of a peer's process would be deleted: {name_some(beside)}"
@@ -53,15 +59,17 @@ class LeftFiles:
             names = name_some(list(map(self._name_of, largest)))
             limit = f"{FILES_MAX:,} files or {bytes_max >> 20} MiB"
             raise Refusal(f"the files that the work wrote exceed {limit}: {names}", _ELSEWHERE)
-        files = [self._read(path, status) for path, status in sorted(changed.items())]
+        files = [self._read(path, status, missed) for path, status in sorted(changed.items())]
         files += [(name, added, False, mode) for name, mode, added in self._open.take_new_text()]
+        # The work has made what it did not find, as in "if not exists(folder): mkdir(folder)".
+        files += [(its, b"", False, "missed") for its in sorted(missed) if not self._has_made(its)]
         self._known = {path: _stamp_of(its) for path, its in found.items()}
         self._open.modes.clear()
         return files
 
     def refuse_any(self) -> None:
         """For work whose answer has no room for files."""
-        if files := self.collect(TASK_BYTES_MAX):
+        if files := [its for its in self.collect(TASK_BYTES_MAX) if its[3] != "missed"]:
             what = f"save stores only rows, so these files would be deleted: {name_some([its[0] for its in files])}"
             raise Refusal(what, _ELSEWHERE)
 
@@ -77,14 +85,22 @@ class LeftFiles:
         if has_failed:
             self._take_from_home()
             self._open.follow_unclosed()
+        self._searches.take_missed()
         self._known.clear()
         self._open.modes.clear()
 
-    def _read(self, path: str, status: os.stat_result) -> LeftFile:
+    def _read(self, path: str, status: os.stat_result, missed: set[str]) -> LeftFile:
         mode = self._open.modes.get(path, "replace" if path in self._known else "create")
         with open(path, "rb") as file:
             file.seek(self._known.get(path, (0, 0))[0] if mode == "append" else 0)
-            return self._name_of(path), file.read(), bool(status.st_mode & stat.S_IXUSR), mode
+            name, content = self._name_of(path), file.read()
+        is_database = any(content.startswith(header, at) for header, at in _DATABASE_HEADERS)
+        if path not in self._known and mode != "append" and (is_database or glob.escape(name) in missed):
+            mode = "update"
+        return name, content, bool(status.st_mode & stat.S_IXUSR), mode
+
+    def _has_made(self, pattern: str) -> bool:
+        return os.access(os.path.join(self._folder, pattern), os.F_OK)
 
     def _name_of(self, path: str) -> str:
         return os.path.relpath(path, self._folder)

@@ -99,3 +99,11 @@ def _installed_spec(top: str) -> importlib.machinery.ModuleSpec | None:
 
 def _take_modules(tops: set[str]) -> dict[str, types.ModuleType]:
     return {name: sys.modules.pop(name) for name in list(sys.modules) if name.partition(".")[0] in tops}
+
+
+def is_called_by_own_code(between: tuple[str, ...]) -> bool:
+    """Whether the nearest caller outside the modules ``between`` is one of the program's own."""
+    frame: types.FrameType | None = sys._getframe(1)
+    while frame is not None and frame.f_globals.get("__name__") in between:
+        frame = frame.f_back
+    return frame is not None and frame.f_globals.get("__name__", "__main__") in own_module_names

@@ -13,8 +13,9 @@ from typing import IO, Any, BinaryIO, Literal
 from .imports import IMPORT_FOLDER_PREFIX
 
 #: ``continue`` replaces the file of an earlier run, and appends to that of this run.
-#: ``create`` is for a file that the work would perhaps have updated, had it been there.
-Mode = Literal["replace", "append", "continue", "create"]
+#: ``create`` is for a file that the work would perhaps have updated, had it been there, and ``update`` for one that
+#: it has looked for. ``missed`` is no file, but a glob pattern that matched nothing.
+Mode = Literal["replace", "append", "continue", "create", "update", "missed"]
 
 
 class OpenFiles:
@@ -38,7 +39,7 @@ class OpenFiles:
             opened = self.__wrapped__(file, mode, *args, **kwargs)
         except FileNotFoundError:
             if "r" in mode and self._name_of(path := os.path.realpath(os.fsdecode(file))):
-                self.modes[path] = "create"
+                self.modes[path] = "update"
             raise
         if not isinstance(file, int) and set(mode) & set("awx"):
             path = os.path.realpath(os.fsdecode(file))

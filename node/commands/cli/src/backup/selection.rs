@@ -93,13 +93,14 @@ impl Selection {
             (Some(RecordClass::Data), None) => record.name().is_some_and(|name| self.includes(name.as_str())),
             (Some(RecordClass::Setting | RecordClass::Secret | RecordClass::Request), None) => self.only.is_none(),
         });
-        if let Some(only) = self.only.as_ref().filter(|_| records.is_empty()) {
+        let is_request = |record: &BackupRecord| RecordClass::of(&record.key) == Some(RecordClass::Request);
+        if let Some(only) = self.only.as_ref().filter(|_| records.iter().all(is_request)) {
             if !plan.actors_left_out.is_empty() {
                 let what = format!("the snapshot has only named actors at '{only}', which cannot get other names");
                 return Err(Failure::request(what, "leave out --as, or restore them into a new mesh"));
             }
-            let hint =
-                "name a bucket, a folder or an object; --contents lists them, and --snapshot takes an earlier one";
+            let hint = "name a bucket, a folder or an object, as shop/orders for the table shop.orders; \
+                        --contents lists them, and --snapshot takes an earlier one";
             return Err(Failure::request(format!("the snapshot has nothing at '{only}'"), hint));
         }
         let stream_places = stream_places(&records);
@@ -115,6 +116,10 @@ impl Selection {
             if let Some((view, statement)) = self.view_of_original(&record)? {
                 plan.views_left_out.insert(view, statement);
                 continue;
+            }
+            // The table of a write may lie outside the part, so a repeat must look into its log.
+            if let (Some(_), Some((SystemRecord::JobTombstone, job))) = (&self.only, SystemRecord::of_key(&record.key)) {
+                record.key = RegisterKey::Object(SystemRecord::Job.name(job)?);
             }
             let step = match (RecordClass::of(&record.key), record.name_value()?) {
                 (_, None) => Step::Buckets,
@@ -162,7 +167,7 @@ impl Selection {
             // The peer writes a new one with the head.
             Kind::ActorMarker => false,
             Kind::Bucket | Kind::Cors | Kind::Limits | Kind::TrashReminder => self.only.is_none(),
-            Kind::Job | Kind::JobTombstone => self.only.is_none(),
+            Kind::Job | Kind::JobTombstone => self.renamed.is_none(),
             Kind::Keys | Kind::Credentials => self.only.is_none() && self.with_secrets,
             // No backup has these.
             Kind::CertificateAuthority

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -54,7 +54,7 @@ impl LeftFiles {
     pub(super) fn save(self, command: &str) -> Result<(), Failure> {
         // The last file is the local result only if each process overwrites the others'.
         let is_empty = |path: &str| fs::metadata(&self.staged[path]).is_ok_and(|file| file.len() == 0);
-        if let Some(path) = self.repeated.iter().find(|path| !overwrites(command, path) && !is_empty(path)) {
+        if let Some(path) = self.repeated.iter().find(|path| !redirects(command, ">", path) && !is_empty(path)) {
             return Err(Failure::request(
                 format!("each process has its own '{path}', so what they add to it cannot be saved"),
                 "print the lines and redirect the output of shoal run, or name a file for each input; \
@@ -65,7 +65,13 @@ impl LeftFiles {
         for (path, staged) in self.staged {
             let failed = |error: io::Error| Failure::file("save", Path::new(&path), &error);
             match inspect(&path, &staged).map_err(failed)? {
-                Target::Free => moves.push((staged, PathBuf::from(path))),
+                Target::Saved if redirects(command, ">>", &path) || is_database(&staged).map_err(failed)? => {
+                    return Err(Failure::request(
+                        format!("a program wrote '{path}' without seeing what an earlier run had written there"),
+                        "no file was saved; move or delete that file, or write another name",
+                    ));
+                }
+                Target::Free | Target::Saved => moves.push((staged, PathBuf::from(path))),
                 Target::Equal => {}
                 Target::Taken => {
                     let what = format!("a program wrote '{path}', which would replace a file or a link of yours");
@@ -82,17 +88,27 @@ impl LeftFiles {
     }
 }
 
-/// Whether a command truncates a file with `>`.
-fn overwrites(command: &str, path: &str) -> bool {
+/// Whether a command writes to a file with this operator, `>` or `>>`.
+fn redirects(command: &str, operator: &str, path: &str) -> bool {
     let is_around = |c: char| c.is_whitespace() || "'\";|&()".contains(c);
-    let is_target = |rest: &str| rest.split(is_around).find(|word| !word.is_empty()) == Some(path);
-    command.split(">>").any(|part| part.split('>').skip(1).any(is_target))
+    command.match_indices(operator).any(|(at, _)| {
+        let rest = &command[at + operator.len()..];
+        !command[..at].ends_with('>') && rest.split(is_around).find(|word| !word.is_empty()) == Some(path)
+    })
+}
+
+/// SQLite and DuckDB update a database that exists.
+fn is_database(path: &Path) -> io::Result<bool> {
+    let mut header = Vec::new();
+    File::open(path)?.take(16).read_to_end(&mut header)?;
+    Ok(header == b"SQLite format 3\0" || header.get(8..12) == Some(b"DUCK"))
 }
 
 /// What lies where a file is to be saved.
 enum Target {
-    /// Nothing, or a file that Shoal has saved.
     Free,
+    /// A file that Shoal has saved.
+    Saved,
     Equal,
     Taken,
 }
@@ -112,7 +128,7 @@ fn inspect(path: &str, staged: &Path) -> io::Result<Target> {
     };
     let hash = |path: &Path| Ok::<_, io::Error>(blake3::Hasher::new().update_reader(File::open(path)?)?.finalize());
     Ok(match found.is_file() {
-        true if since_epoch(found.modified()?).subsec_nanos() % 1_000_000 == MARK_NS => Target::Free,
+        true if since_epoch(found.modified()?).subsec_nanos() % 1_000_000 == MARK_NS => Target::Saved,
         true if hash(Path::new(path))? == hash(staged)? => Target::Equal,
         _ => Target::Taken,
     })

@@ -30,7 +30,7 @@ pub(super) struct FileMemo {
     #[serde(skip)]
     missed: BTreeMap<Key, Duration>,
     /// The former name of each entry whose file was replaced.
-    #[serde(skip)]
+    #[serde(default)]
     retired: BTreeMap<Key, Key>,
 }
 

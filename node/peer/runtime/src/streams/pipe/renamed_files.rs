@@ -63,7 +63,7 @@ impl Pipe {
     /// Divides the lines of a file and of its copy between the two, so that each is read once. Returns whether there
     /// were any copies.
     ///
-    /// A copy has the name of its original with a suffix, as `app.log.1` or `app.log.1.gz`, and begins alike. It gives
+    /// A copy has the name of its original with an addition, as `app.log.1.gz` or `app-1.log`, and begins alike. It gives
     /// the lines that have not been taken yet, since the original is about to be truncated or removed.
     pub(super) async fn follow_copies(
         &self,
@@ -74,9 +74,11 @@ impl Pipe {
         let by_name: BTreeMap<&str, _> = listed.iter().map(|file| (file.file.name.as_str(), file)).collect();
         let mut has_copies = false;
         for (name, copy) in &by_name {
-            let stems = name.rmatch_indices(['.', '-', '_']).map(|(at, _)| &name[..at]);
-            let originals: Vec<_> = stems.filter_map(|stem| by_name.get(stem)).collect();
-            if originals.is_empty() || memo.has_version(copy) {
+            if memo.has_version(copy) {
+                continue;
+            }
+            let originals: Vec<_> = original_names(name).filter_map(|name| by_name.get(name.as_str())).collect();
+            if originals.is_empty() {
                 continue;
             }
             let text = self.read_text(store, copy).await?;
@@ -118,4 +120,13 @@ impl Pipe {
             text => text,
         }
     }
+}
+
+/// The names that a copy's original may have: its own name up to a separator, with or without a later extension.
+fn original_names(copy: &str) -> impl Iterator<Item = String> {
+    copy.rmatch_indices(['.', '-', '_']).flat_map(|(at, _)| {
+        let (stem, rest) = (&copy[..at], &copy[at + 1..]);
+        let extensions = rest.split('.').skip(1).map(move |extension| format!("{stem}.{extension}"));
+        [stem.to_owned()].into_iter().chain(extensions)
+    })
 }
