@@ -27,8 +27,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("shoal-arrow", &["shoal-unix-only", "shoal-types"]),
     ("shoal-cache", &[]),
     ("shoal-text", &["shoal-types"]),
+    ("shoal-columns", &["shoal-types"]),
     ("shoal-chunker", &["shoal-types", "shoal-text", "shoal-ports"]),
-    ("shoal-formats", &["shoal-types", "shoal-text"]),
+    ("shoal-formats", &["shoal-types", "shoal-text", "shoal-columns"]),
     ("shoal-orc", &["shoal-types"]),
     ("shoal-sql", &["shoal-types", "shoal-arrow"]),
     ("shoal-functions", &["shoal-types", "shoal-arrow"]),
@@ -44,6 +45,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-engine",
         &[
+            "shoal-columns",
             "shoal-types",
             "shoal-stream",
             "shoal-ports",
@@ -129,6 +131,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "shoal-tasks",
         &[
+            "shoal-columns",
             "shoal-text",
             "shoal-types",
             "shoal-messages",

@@ -3,13 +3,20 @@
 mod sample;
 
 use std::collections::BTreeMap;
-use std::process::Command;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
+const PIPELINES: &str = env!("CARGO_BIN_EXE_pipelines");
 const ROUNDS: u32 = 3;
 
 /// Runs an example, checks that a peer died with a task, and returns the printed lines.
 fn run(example: &str, argument: impl ToString) -> Vec<String> {
-    let output = Command::new(env!("CARGO_BIN_EXE_pipelines")).args([example, &argument.to_string()]).output().unwrap();
+    lines_of(Command::new(PIPELINES).args([example, &argument.to_string()]).env_remove("SHOAL_INVITE"))
+}
+
+fn lines_of(example: &mut Command) -> Vec<String> {
+    let output = example.output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}");
     assert_eq!(said.matches("killing a peer").count(), 1, "{said}");
@@ -77,4 +84,70 @@ fn page_rank_finds_the_top_pages_of_a_plain_loop() {
     let mut pages: Vec<(f64, f64)> = (0..).map(f64::from).zip(ranks).collect();
     pages.sort_by(|a, b| b.1.total_cmp(&a.1));
     assert_close(&run("page-rank", ROUNDS), &pages[..10]);
+}
+
+#[test]
+fn the_components_are_those_of_merging_sets() {
+    let mut labels: BTreeMap<u64, u64> = sample::edges().flat_map(|(a, b)| [(a, a), (b, b)]).collect();
+    for (a, b) in sample::edges() {
+        let (least, other) = (labels[&a].min(labels[&b]), labels[&a].max(labels[&b]));
+        labels.values_mut().filter(|label| **label == other).for_each(|label| *label = least);
+    }
+    let mut sizes = BTreeMap::<u64, u64>::new();
+    labels.into_values().for_each(|label| *sizes.entry(label).or_default() += 1);
+    assert_eq!(run("components", 1), Vec::from_iter(sizes.iter().map(|(label, size)| format!("{label},{size}"))));
+}
+
+#[test]
+fn the_crawler_finds_the_pages_of_a_breadth_first_search() {
+    let mut depths = BTreeMap::from([("0".to_owned(), 0)]);
+    for (depth, (source, target)) in (0..ROUNDS).flat_map(|depth| sample::links().map(move |link| (depth, link))) {
+        if depths.get(&source.to_string()) == Some(&depth) {
+            depths.entry(target.to_string()).or_insert(depth + 1);
+        }
+    }
+    assert!(depths.len() > 10);
+    assert_eq!(run("crawl", ROUNDS), Vec::from_iter(depths.iter().map(|(page, depth)| format!("{page},{depth}"))));
+}
+
+/// A peer of `shoal up`, which is killed when this is dropped.
+struct Engine(Child);
+
+impl Drop for Engine {
+    fn drop(&mut self) {
+        drop(self.0.kill().and_then(|()| self.0.wait()));
+    }
+}
+
+/// It runs the binary that `cargo test --workspace` has built.
+#[test]
+fn the_table_of_sessions_has_those_of_a_sorted_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let shoal = |command: &str| {
+        let mut shoal = Command::new(Path::new(PIPELINES).with_file_name("shoal"));
+        shoal.args(command.split(' ')).arg("--dir").arg(dir.path()).env_remove("SHOAL_INVITE").stderr(Stdio::null());
+        shoal
+    };
+    let mut up = shoal("up --new --no-mdns --listen=127.0.0.1:0 --gateway=127.0.0.1:0");
+    let _engine = Engine(up.stdout(Stdio::null()).spawn().unwrap());
+    let invite = (0..600).find_map(|_| {
+        std::thread::sleep(Duration::from_millis(200));
+        let invite = dir.path().join("peer.json").exists().then(|| shoal("invite").output().unwrap())?;
+        invite.status.success().then(|| String::from_utf8(invite.stdout).unwrap())
+    });
+
+    let timed = || sample::clicks().filter_map(|(visitor, second, is_bot)| Some((visitor, second?, is_bot)));
+    let mut clicks = Vec::from_iter(timed().filter(|click| !click.2));
+    clicks.sort_unstable();
+    let mut sessions = BTreeMap::<usize, usize>::new();
+    for session in clicks.chunk_by(|a, b| a.0 == b.0 && b.1 - a.1 <= 1_800) {
+        *sessions.entry(session.len()).or_default() += 1;
+    }
+    let mut expected = vec![
+        format!("clicks of bots,{}", timed().count() - clicks.len()),
+        format!("diverted to rejects/clicks/,{}", sample::clicks().count() - timed().count()),
+    ];
+    expected.extend(sessions.iter().map(|(clicks, count)| format!("{clicks},{count}")));
+    let mut example = Command::new(PIPELINES);
+    assert_eq!(lines_of(example.args(["sessions", "1800"]).env("SHOAL_INVITE", invite.unwrap().trim())), expected);
 }

@@ -23,7 +23,7 @@ fn work_skips_an_unfit_peer_and_survives_the_deaths_of_a_peer_and_its_submitter(
     assert_mentions(&program.ask("add logs/0"), &["error", "peer-0", "--allow-exec"]);
 
     mesh.add_peer(EXEC);
-    mesh.add_peer(EXEC);
+    mesh.add_peer(&["--allow-exec", "--gpus=1", "--label=site=lab"]);
     let add_to_each_actor = |expected: &str| {
         for number in 0..8 {
             assert_eq!(program.ask(&format!("add logs/{number}")), expected);
@@ -36,6 +36,8 @@ fn work_skips_an_unfit_peer_and_survives_the_deaths_of_a_peer_and_its_submitter(
         ["UNIT", "SHOAL_INVITE"].map(|name| program.ask(&format!("variable {name}"))),
         [r#"Some("km")"#, "None"]
     );
+    assert_eq!(program.ask("on-gpu lab"), r#"[Some("0")]"#);
+    assert_mentions(&program.ask("on-gpu roof"), &["error", "site=roof"]);
     assert_eq!(program.ask("store SELECT 4000 UNION ALL SELECT 242"), "1");
     assert_mentions(&mesh.ok(&["sql", "SELECT 'sum=' || value FROM 'sums/'"]), &["sum=4242"]);
     add_to_each_actor("[1]");
@@ -44,7 +46,7 @@ fn work_skips_an_unfit_peer_and_survives_the_deaths_of_a_peer_and_its_submitter(
     wait("tasks on both fit peers", || gate.is_reached_by("peer-1") && gate.is_reached_by("peer-2"));
     mesh.kill(2);
     gate.open();
-    assert_eq!(program.answer(), r#"[("a", 40), ("b", 20)]"#);
+    assert_eq!(program.answer(), r#"[("a", 40), ("b", 20)] {"lines": 60}"#);
     assert!(!gate.is_reached_by("submitter"));
     add_to_each_actor("[1, 1]");
 

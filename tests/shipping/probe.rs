@@ -98,9 +98,14 @@ fn wait_at(gate: PathBuf) -> u8 {
 }
 
 fn count_lines(from: &Sources, gate: PathBuf) -> Dataset<(String, u64)> {
+    let lines = from.counter("lines");
     from.lines("texts/")
         .repartition(12)
-        .map(move |line| (line, u64::from(wait_at(gate.clone()))))
+        .map_async(2, async move |line| {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            lines.increment();
+            (line, u64::from(wait_at(gate.clone())))
+        })
         .reduce_by_key(|a, b| a + b)
 }
 
@@ -126,15 +131,19 @@ async fn run_command(mesh: &Mesh, line: &str) -> Result<String> {
     Ok(match command {
         "editions" => format!("{:?}", mesh.run(EDITION, [(); 4]).await?),
         "variable" => format!("{:?}", mesh.call(VARIABLE, argument.to_owned()).await?),
+        "on-gpu" => {
+            let job = mesh.submit(VARIABLE, ["CUDA_VISIBLE_DEVICES".to_owned()]).label("site", argument).gpus(1);
+            format!("{:?}", job.await?.await?)
+        }
         "attach" => {
             ManuallyDrop::new(mesh.submit(WAIT, [PathBuf::from(argument)]).store_in("late/").await?).id().to_string()
         }
         "wait-for-peers" => mesh.wait_for_peers(argument.parse().unwrap_or(1)).await.map(|()| "done".into())?,
         "abort" => format!("{:?}", mesh.run(ABORT, [()]).await?),
         "count" => {
-            let mut counts = mesh.run(LINES, PathBuf::from(argument)).await?;
+            let (mut counts, counters) = mesh.run_counted(LINES, PathBuf::from(argument)).await?;
             counts.sort();
-            format!("{counts:?}")
+            format!("{counts:?} {counters:?}")
         }
         "detach" => mesh.submit(WAIT, vec![PathBuf::from(argument); 8]).detached().await?.id().to_string(),
         "store" => mesh.submit(NESTED_QUERY, [argument.to_owned()]).store_in("sums/").await?.await?.len().to_string(),

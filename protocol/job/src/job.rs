@@ -4,6 +4,7 @@ mod adoption;
 mod answer_stream;
 mod cache_affinity;
 mod deaths;
+mod early_stop;
 mod failures;
 mod guests;
 mod idle_tasks;
@@ -26,6 +27,7 @@ use shoal_types::{
 
 pub use self::answer_stream::AnswerRun;
 pub use self::cache_affinity::ScanHomes;
+pub(crate) use self::early_stop::RowSearch;
 pub use self::failures::FailureTolerance;
 pub use self::prefetch::PrefetchOrder;
 pub use self::sites::{Location, SiteId};
@@ -260,6 +262,11 @@ impl Job {
         working.map(|(peer, worker)| (*peer, worker.running)).collect()
     }
 
+    /// Whether the job has this task, and has not dropped it as unneeded.
+    pub fn has_task(&self, stage: StageId, partition: u32) -> bool {
+        self.place_of(TaskId { job: self.id, stage, partition }).is_some()
+    }
+
     /// How far each stage is.
     pub fn progress(&self) -> Vec<StageProgress> {
         self.stages.iter().map(Stage::progress).collect()
@@ -388,9 +395,9 @@ impl Job {
     }
 
     /// The stages whose tasks may run: their inputs are complete, and their outputs are still
-    /// needed. Needed are the last stage, and those that an unfinished needed stage reads.
+    /// needed. Needed are the last stage, those whose counts are missing, and those that an unfinished needed stage reads.
     fn ready_stages(&self) -> Vec<usize> {
-        let mut needed = vec![false; self.stages.len()];
+        let mut needed: Vec<bool> = self.stages.iter().map(|stage| stage.lacks_counts).collect();
         if let Some(last) = needed.last_mut() {
             *last = true;
         }
@@ -409,11 +416,22 @@ impl Job {
         ready
     }
 
+    /// Whether all outputs of the answer exist, and all counts are known.
+    fn is_complete(&self) -> bool {
+        self.stages.last().is_some_and(Stage::is_done) && !self.stages.iter().any(|stage| stage.lacks_counts)
+    }
+
     fn schedule(&mut self, actions: &mut Vec<Action>) {
+        if self.phase == Phase::Running {
+            self.stop_stages_early(actions);
+        }
         if self.phase != Phase::Running {
             return;
         }
-        if self.stages.last().is_some_and(Stage::is_done) {
+        for stage in self.stages.iter_mut().filter(|stage| stage.lacks_counts) {
+            stage.lacks_counts = stage.tasks.iter().rev().any(|task| task.fingerprint.is_none());
+        }
+        if self.is_complete() {
             self.phase = Phase::Answered;
             actions.push(Action::Answered(self.pins(self.stages.len() - 1)));
             return;

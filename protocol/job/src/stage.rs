@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use shoal_types::{ChunkId, PeerId, StageInput, StagePlan, StageProgress, StageTraits};
 
-use crate::job::{PinnedInputs, SiteId, StageLimit};
+use crate::job::{PinnedInputs, RowSearch, SiteId, StageLimit};
 use crate::task::{Task, TaskState};
 use crate::task_costs::TaskCosts;
 
@@ -23,6 +23,10 @@ pub(crate) struct Stage {
     pub(crate) planned: usize,
     /// Set until it is known which those are.
     pub(crate) sharing: Option<StageTraits>,
+    /// Set while it is not known how many tasks give the rows that its reader takes.
+    pub(crate) search: Option<RowSearch>,
+    /// Set until each task has finished once under this coordinator, if the job needs all their reports.
+    pub(crate) lacks_counts: bool,
     /// Per partition, the peers that hold its chunks, best first; empty where
     /// any peer will do.
     pub(crate) preferred: Vec<Vec<PeerId>>,
@@ -40,7 +44,7 @@ pub(crate) struct Stage {
     pub(crate) pending_by_preferred: BTreeMap<PeerId, Partitions>,
     /// Pending tasks that only members take. They are in no other index.
     pub(crate) reserved: Partitions,
-    /// Pending tasks from this one on wait for the reader of the answer. They are in no index.
+    /// Pending tasks from this one on wait for the reader of the answer, or for earlier tasks. They are in no index.
     held_from: usize,
     pub(crate) delayed: Partitions,
     pub(crate) running: Partitions,
@@ -67,6 +71,8 @@ impl Stage {
             tasks: (0..plan.partitions).map(|_| Task::new(first_attempt)).collect(),
             planned: plan.partitions as usize,
             sharing: None,
+            search: None,
+            lacks_counts: false,
             preferred,
             named: None,
             sites: Vec::new(),
@@ -107,6 +113,7 @@ impl Stage {
     pub(crate) fn keep_first(&mut self, count: usize) {
         (count..self.tasks.len()).for_each(|partition| self.index(partition, false));
         self.tasks.truncate(count);
+        self.reserved.split_off(&count);
         self.preferred.truncate(count);
         self.named.iter_mut().for_each(|named| named.truncate(count));
         self.sites.truncate(count);

@@ -83,6 +83,8 @@ pub enum FlowHeader {
     NamedActor,
     /// One request for a value that a program has left. The answer is a result, followed by the value's bytes.
     Value,
+    /// One request of a Rust program to a peer with the engine. The flow ends with the answer, or cancels it.
+    Engine,
     /// Tries whether long packets pass. The receiver sends the padding back.
     Echo { padding: Bytes },
     /// An operator's request. Each frame of the answer is a `Result<AdminReply, Error>`.
@@ -118,6 +120,7 @@ impl FlowHeader {
             | Self::TaskAwait { .. }
             | Self::ActorRun
             | Self::NamedActor
+            | Self::Engine
             | Self::KeptAnswer(_)
             | Self::JobFollow { .. }
             | Self::JobAdopt { .. }

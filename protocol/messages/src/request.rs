@@ -232,10 +232,10 @@ pub enum Request {
     ProgramReport {
         job: JobId,
     },
-    /// Has a peer with the engine start the statement that stores the rows of a query for the Rust job `owner`.
+    /// Has a peer with the engine start the statement that stores or reads rows for the Rust job `owner`.
     QuerySource {
         owner: JobId,
-        sql: String,
+        source: QuerySource,
         options: JobOptions,
     },
     /// Has a peer with the engine start the SQL of an actor.

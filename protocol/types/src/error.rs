@@ -15,7 +15,7 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 ///
 /// The variants are shaped by what the receiver can do ([`Error::class`]): a user's error is
 /// final, a peer's failure is retried elsewhere, a bug is reported as one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Error {
     /// The request is not valid: a name, an option, a query.
     #[error("{what}")]
@@ -111,6 +111,24 @@ pub enum Error {
     /// The caller's key does not allow it.
     #[error("{what}")]
     Forbidden { what: String, hint: String },
+}
+
+/// `main` and `unwrap` print this form, so it is the message with its code and its hint.
+impl std::fmt::Debug for Error {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{self} [{}]", self.code().as_str())?;
+        match self.hint() {
+            hint if hint.is_empty() => Ok(()),
+            hint => write!(f, "\nhint: {hint}"),
+        }
+    }
+}
+
+/// Lets a program use `?` on its own I/O. An error of Shoal that a reader has wrapped is unwrapped.
+impl From<std::io::Error> for Error {
+    fn from(error: std::io::Error) -> Self {
+        error.downcast().unwrap_or_else(|error| Self::invalid(error.to_string(), ""))
+    }
 }
 
 /// What the receiver of an [`Error`] can do about it.

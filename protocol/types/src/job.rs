@@ -21,7 +21,7 @@ pub use self::rust_job::{BuildRule, RustJob};
 pub use self::shipment::{Executable, ExecutablePlatform, RegistryFingerprint, Shipment, WorkerLimits};
 pub use self::submission::{JobOptions, JobWork};
 pub use self::takeover::{JobStanding, Salvage, StandbyNote, Suspect, TaskTerms};
-pub use self::terms::{JobTerms, StageTraits};
+pub use self::terms::{JobTerms, ResultOrder, StageTraits};
 use crate::{ChunkId, Error, FragmentId, JobId, PeerId, StageId, TaskId};
 
 /// A query of a user.
@@ -229,6 +229,9 @@ pub struct JobSummary {
     pub scanned_local_bytes: u64,
     pub scanned_remote_bytes: u64,
     pub fetched_bytes: u64,
+    /// The counters of a pipeline, over the tasks that have finished.
+    #[serde(default)]
+    pub counters: BTreeMap<String, u64>,
     /// What happened, oldest first; at most [`JobSummary::EVENTS_MAX`].
     pub events: Vec<(u64, JobEvent)>,
 }

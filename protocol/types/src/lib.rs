@@ -56,8 +56,8 @@ pub use ids::{
 pub use job::{
     BuildRule, Executable, ExecutablePlatform, Fingerprint, GraphStage, InputPin, JobDetails, JobEvent, JobGraph,
     JobOptions, JobPlan, JobStanding, JobState, JobSummary, JobTerms, JobWait, JobWork, OutputId, Query, QuerySource,
-    RegistryFingerprint, RustJob, Salvage, Shipment, StageInput, StagePlan, StageProgress, StageTraits, StandbyNote,
-    Suspect, TaskReport, TaskSpec, TaskTerms, WorkerLimits,
+    RegistryFingerprint, ResultOrder, RustJob, Salvage, Shipment, StageInput, StagePlan, StageProgress, StageTraits,
+    StandbyNote, Suspect, TaskReport, TaskSpec, TaskTerms, WorkerLimits,
 };
 pub use key::{Caller, Key, KeyLabel, KeyName, KeyToken, Reach, Rights};
 pub use layout::{Layout, LayoutId, Member, PlacementRule};

@@ -3,6 +3,7 @@ mod scheduling;
 mod shipping;
 mod stored_keys;
 
+mod counters;
 mod files;
 mod handles;
 

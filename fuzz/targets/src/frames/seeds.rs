@@ -79,6 +79,7 @@ fn summary() -> JobSummary {
         scanned_local_bytes: 1,
         scanned_remote_bytes: 2,
         fetched_bytes: 3,
+        counters: [("late".into(), 4)].into(),
         events: vec![
             (1, JobEvent::Planned { stages: 1, tasks: 1 }),
             (2, JobEvent::AttemptFailed { output: output(), peer: peer(2), error: exhausted() }),

@@ -112,6 +112,11 @@ pub trait Compute: Send + Sync {
         Err(Error::invalid("this engine reuses no answers", ""))
     }
 
+    /// Encodes the frames of an answer as the blocks that Rust programs read.
+    fn answer_as_blocks(&self, _frames: FrameStream) -> FrameStream {
+        stream::iter([Err(Error::invalid("this engine gives no rows to Rust programs", ""))]).boxed()
+    }
+
     /// The stores outside the mesh that this engine reads and writes; `None` if it reaches none.
     fn remote(&self) -> Option<Arc<dyn RemoteStores>> {
         None

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use shoal_types::{Error, JobId, JobPlan, OutputId, Result, RustJob, TaskReport, TaskSpec};
+use shoal_types::{
+    Error, Fitness, JobId, JobPlan, OutputId, ProgramNeeds, Result, RustJob, StagePlan, StageTraits, TaskReport,
+    TaskSpec,
+};
 
 use crate::{FrameStream, Planning, Ports, TaskIo};
 
@@ -15,9 +18,17 @@ pub trait RustExecutor: Send + Sync {
     /// Whether the job stores objects.
     fn is_write(&self, job: &RustJob) -> bool;
 
+    /// `needs` are those of the job. They apply to the stages that call the user's code.
+    fn stage_traits(&self, stage: &StagePlan, needs: &ProgramNeeds) -> Result<StageTraits>;
+
+    /// Whether this peer meets the needs of tasks; `None` if they would run in worker processes.
+    fn fitness(&self, needs: &ProgramNeeds) -> Option<Fitness>;
+
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>>;
 
     fn output(&self, output: OutputId, bucket: u32) -> Result<FrameStream>;
+
+    fn drop_output(&self, output: OutputId);
 
     fn release(&self, job: JobId);
 

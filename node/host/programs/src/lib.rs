@@ -49,6 +49,6 @@ mod watchdog;
 pub use family::end_programs;
 pub use messages::size as describe_size;
 pub use offer::ProgramOffer;
-pub use programs::LocalPrograms;
+pub use programs::{ClaimedGpus, LocalPrograms};
 pub use resident::{ResidentEnd, ResidentProcess};
 pub use shared_log::{LogSubscription, SharedLog};

@@ -33,6 +33,10 @@ const PIECES_AHEAD: usize = 4;
 #[derive(Debug, Clone)]
 pub struct LocalPrograms(Arc<ProgramsState>);
 
+/// The GPUs that are set aside for a resident process. By default there are none.
+#[derive(Debug, Default)]
+pub struct ClaimedGpus(Option<Arc<Claim>>);
+
 #[derive(Debug)]
 struct ProgramsState {
     folders: Folders,
@@ -94,10 +98,18 @@ impl LocalPrograms {
     }
 
     /// Starts a process that serves many jobs. The program's job, files, time limit and output limit are not used.
-    pub fn start_resident(&self, mut program: Program) -> Result<ResidentProcess> {
+    pub fn start_resident(&self, mut program: Program, gpus: &ClaimedGpus) -> Result<ResidentProcess> {
         self.0.resources.offer.pass_variables(&mut program, &ProgramNeeds::default());
-        self.0.show_gpus(&mut program, None);
-        ResidentProcess::start(program, self.0.folders.make()?, &self.0.machine)
+        self.0.show_gpus(&mut program, gpus.0.as_deref());
+        let mut folder = self.0.folders.make()?;
+        folder.share = gpus.0.as_ref().map(|claim| claim.share.clone());
+        ResidentProcess::start(program, folder, &self.0.machine)
+    }
+
+    /// Waits for the GPUs of a task's resident process, which holds them until it has ended.
+    pub async fn claim_gpus(&self, needs: &ProgramNeeds, io: &Arc<dyn TaskIo>) -> Result<ClaimedGpus> {
+        self.0.resources.offer.capacity(needs)?;
+        Ok(ClaimedGpus(self.0.claim_for_task(needs, io, None).await?.map(|(claim, _)| claim)))
     }
 
     /// The directory for the executables of resident processes. It is removed when the peer starts.

@@ -4,9 +4,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
+use parking_lot::Mutex;
 use shoal_mesh::host::MeshParts;
 use shoal_mesh::host::shipping::executable_for_this_machine;
-use shoal_programs::LocalPrograms;
+use shoal_programs::{ClaimedGpus, LocalPrograms};
 use shoal_runtime::{TurnInput, TurnOutput};
 use shoal_tasks::worker::{Call, Channel, Setup, ShippedAttempt, TaskWorkers};
 use shoal_types::{Error, ErrorClass, JobId, PeerId, ProgramLimits, Result, Shipment, TaskReport, wire};
@@ -36,6 +37,8 @@ pub(crate) struct Pool {
     executables: Executables,
     /// The shared workers, by the ids of their shipments.
     workers: Cache<String, Worker>,
+    /// The workers with GPUs that wait for the next task of their job. Each sweep ends them.
+    idle_gpu_workers: Mutex<Vec<(JobId, Arc<Worker>)>>,
     stop: CancellationToken,
 }
 
@@ -51,6 +54,7 @@ impl Pool {
             memory_bytes,
             mesh: SetOnce::new(),
             workers: Cache::new(),
+            idle_gpu_workers: Mutex::default(),
             stop: CancellationToken::new(),
         }
     }
@@ -62,6 +66,7 @@ impl Pool {
         loop {
             tokio::time::sleep(SWEEP_EVERY).await;
             self.workers.sweep(Instant::now());
+            self.idle_gpu_workers.lock().clear();
             self.executables.files.sweep(Instant::now());
         }
     }
@@ -74,7 +79,7 @@ impl Pool {
 
     /// Returns the shared worker of a shipment, or the reason why this peer cannot run it.
     pub(crate) async fn shared_worker(&self, shipment: &Arc<Shipment>) -> Result<Arc<Worker>> {
-        self.workers.get_or_make(shipment.id.clone(), self.start_worker(shipment)).await
+        self.workers.get_or_make(shipment.id.clone(), self.start_worker(shipment, None)).await
     }
 
     pub(crate) async fn run_turn(&self, shipment: &Arc<Shipment>, turn: TurnInput) -> Result<TurnOutput> {
@@ -87,7 +92,7 @@ impl Pool {
         self.call(shipment, &title, None, exchange).await
     }
 
-    /// Runs a call in the shared worker. If that dies and the call may be innocent, it runs once more, alone.
+    /// Runs a call in the shared worker, or in one with its GPUs. If that dies and the call may be innocent, it runs once more, alone.
     async fn call<T, F: Future<Output = Result<T>>>(
         &self,
         shipment: &Arc<Shipment>,
@@ -98,7 +103,11 @@ impl Pool {
         let default_limit = Duration::from_secs(ProgramLimits::default().seconds);
         let time_limit = shipment.limits.call_timeout_ms.map_or(default_limit, Duration::from_millis);
         let subject = || format!("the {title} on peer {}", self.peer.short());
-        let mut started = self.shared_worker(shipment).await;
+        let with_gpus = attempt.as_deref().filter(|attempt| attempt.needs().milli_gpus > 0);
+        let mut started = match with_gpus {
+            Some(attempt) => self.gpu_worker(shipment, attempt).await,
+            None => self.shared_worker(shipment).await,
+        };
         let mut is_repeat = false;
         loop {
             let worker = started.map_err(|error| self.retry_elsewhere(error))?;
@@ -109,6 +118,7 @@ impl Pool {
             };
             if outcome.is_ok() {
                 call.has_succeeded = true;
+                self.idle_gpu_workers.lock().extend(with_gpus.map(|attempt| (attempt.job(), worker.clone())));
                 return outcome;
             }
             let Some(death) = worker.death().await else { return outcome };
@@ -118,12 +128,25 @@ impl Pool {
             }
             tracing::warn!(call = title, cause = ?death.cause, "a worker process has ended; repeating its call alone");
             drop(call);
-            started = self.start_worker(shipment).await;
+            started = self.start_worker(shipment, with_gpus).await;
             is_repeat = true;
         }
     }
 
-    fn start_worker<'a>(&'a self, shipment: &'a Arc<Shipment>) -> BoxFuture<'a, Result<Arc<Worker>>> {
+    /// A process sees only its own GPUs, so it runs one such task at a time.
+    async fn gpu_worker(&self, shipment: &Arc<Shipment>, attempt: &ShippedAttempt) -> Result<Arc<Worker>> {
+        let idle = self.idle_gpu_workers.lock().extract_if(.., |(job, _)| *job == attempt.job()).next();
+        match idle {
+            Some((_, worker)) => Ok(worker),
+            None => self.start_worker(shipment, Some(attempt)).await,
+        }
+    }
+
+    fn start_worker<'a>(
+        &'a self,
+        shipment: &'a Arc<Shipment>,
+        with_gpus: Option<&'a ShippedAttempt>,
+    ) -> BoxFuture<'a, Result<Arc<Worker>>> {
         Box::pin(async move {
             self.check_running()?;
             let mesh = self.mesh.wait().await.upgrade().ok_or_else(|| self.stopping())?;
@@ -133,7 +156,12 @@ impl Pool {
             let executable = chosen.await.map_err(|_| self.stopping())??;
             let memory_bytes_max = shipment.limits.memory_bytes.unwrap_or(ProgramLimits::default().memory_bytes);
             let memory_bytes = self.memory_bytes.min(memory_bytes_max / RUNS_SHARE);
+            let gpus = match with_gpus {
+                Some(attempt) => self.programs.claim_gpus(&attempt.needs(), attempt.io()).await?,
+                None => ClaimedGpus::default(),
+            };
             let spec = WorkerSpec {
+                gpus,
                 programs: &self.programs,
                 file: self.executables.get(&executable, &chunks).await?,
                 executable,
@@ -181,6 +209,7 @@ impl TaskWorkers for Pool {
 
     fn forget(&self, job: JobId) {
         self.workers.values().iter().for_each(|worker| worker.forget(job));
+        self.idle_gpu_workers.lock().retain(|(its, _)| *its != job);
     }
 }
 

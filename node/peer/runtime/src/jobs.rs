@@ -124,6 +124,7 @@ fn without_events(job: &JobSummary) -> JobSummary {
         scanned_local_bytes: job.scanned_local_bytes,
         scanned_remote_bytes: job.scanned_remote_bytes,
         fetched_bytes: job.fetched_bytes,
+        counters: job.counters.clone(),
         events: Vec::new(),
     }
 }

@@ -10,7 +10,7 @@ use shoal_chunker::SpoolDir;
 use shoal_net::Secret;
 use shoal_ports::Rng;
 use shoal_runtime::{PackedShipment, Peer, ready_layout, remembered_layout, remembered_name, remembered_secrets};
-use shoal_tasks::{TaskCompute, TaskComputeConfig, Tasks};
+use shoal_tasks::{TaskCompute, TaskComputeConfig, TaskOffer, Tasks};
 use shoal_types::{Error, Layout, PeerInfo, Result, RoleChange, SecretText};
 
 use crate::host::data_dir::DataDir;
@@ -43,6 +43,7 @@ pub struct MeshBuilder {
     memory_bytes: Option<u64>,
     replicas: Option<u32>,
     role: RoleChange,
+    offer: TaskOffer,
 }
 
 impl MeshBuilder {
@@ -119,6 +120,18 @@ impl MeshBuilder {
     /// Its share of the data relative to the others'. The default is 100.
     pub fn weight(mut self, weight: u32) -> Self {
         self.role.weight = Some(weight);
+        self
+    }
+
+    /// Gives the peer a label that jobs can ask for with [`Submission::label`](crate::Submission::label).
+    pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.offer.labels.insert(name.into(), value.into());
+        self
+    }
+
+    /// Offers the first `count` GPUs of this process to jobs that ask with [`Submission::gpus`](crate::Submission::gpus).
+    pub fn gpus(mut self, count: u8) -> Self {
+        self.offer.gpus = count.into();
         self
     }
 
@@ -258,6 +271,7 @@ impl MeshBuilder {
             spill_dir: Some(Arc::new(SpoolDir { path: data.spill(), peer })),
             small_chunks: None,
         });
+        compute.offer(self.offer);
         let name = self.name.or(remembered_name(&*store)?).unwrap_or_else(host::host_name);
         let info = PeerInfo { name, slots, replicas: self.replicas, ..host::this_machine(peer) };
         let mdns = !listen.iter().all(|address| address.ip().is_loopback());

@@ -12,5 +12,11 @@ mod pipelines {}
 #[doc = include_str!("../../../../docs/guides/rust/shipping.md")]
 mod shipping {}
 
+#[doc = include_str!("../../../../docs/guides/rust/sources-and-sinks.md")]
+mod sources_and_sinks {}
+
+#[doc = include_str!("../../../../docs/guides/rust/tables.md")]
+mod tables {}
+
 #[doc = include_str!("../../../../docs/guides/rust/tasks.md")]
 mod tasks {}

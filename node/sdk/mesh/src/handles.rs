@@ -3,8 +3,8 @@
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use shoal_tasks::{
-    Broadcast, BroadcastObject, Cached, CachedPartition, EncodedRows, EncodedValue, FromObject, Handle, Pipeline,
-    Submission, TaskRequest, Value,
+    Broadcast, BroadcastObject, Cached, CachedPartition, Counters, EncodedRows, EncodedValue, FromObject, Handle,
+    Pipeline, Submission, TaskRequest, Value,
 };
 use shoal_types::{Error, ObjectName, Result};
 
@@ -47,10 +47,19 @@ impl Mesh {
     /// # Errors
     /// Those of [`Mesh::run`].
     pub async fn cache<A: Value, T: Value>(&self, pipeline: Pipeline<A, T>, arguments: A) -> Result<Cached<T>> {
+        Ok(self.cache_counted(pipeline, arguments).await?.0)
+    }
+
+    /// Like [`Mesh::cache`], and also returns the pipeline's counters. A loop can test them for convergence.
+    pub async fn cache_counted<A: Value, T: Value>(
+        &self,
+        pipeline: Pipeline<A, T>,
+        arguments: A,
+    ) -> Result<(Cached<T>, Counters)> {
         let request = TaskRequest::caching(pipeline, arguments)?;
         let cache = || async {
-            let partitions = Submission::new(&self.peer, Ok(request.clone())).await?.await?;
-            self.compute.handles().cache_partitions(partitions).await
+            let (partitions, counters) = Submission::new(&self.peer, Ok(request.clone())).await?.counted().await?;
+            Ok((self.compute.handles().cache_partitions(partitions).await?, counters))
         };
         self.parts.retry(cache).await
     }

@@ -52,6 +52,7 @@ mod mesh;
 mod objects;
 mod parts;
 mod shipping;
+mod sql;
 mod task_mesh;
 mod threads;
 mod worker;
@@ -62,9 +63,11 @@ pub use mesh::{Mesh, PeerSummary};
 pub use shipping::ship;
 pub use shoal_runtime::{DeadLetterList, DeadLetterSummary, NamedActorSummary};
 pub use shoal_tasks::{
-    Actor, ActorContext, Broadcast, BroadcastObject, Cached, Chunk, CsvOptions, Dataset, FromObject, Function, Handle,
-    Input, InputFile, Job, JobOutcome, Key, Map, MapReduce, NamedActor, ObjectNames, Outcome, Pipeline, Progress, Rows,
-    Sources, StoredState, Submission, Task, Tasks, TextOptions, Value, Values, is_cancelled,
+    Actor, ActorContext, Broadcast, BroadcastObject, Cached, Chunk, Counter, Counters, CsvOptions, Dataset, FromObject,
+    Function, Handle, Input, InputFile, Job, JobOutcome, Key, Map, MapReduce, NamedActor, ObjectNames, Outcome,
+    Pipeline, Progress, Rows, Sources, StoredState, Submission, TableWrite, Task, Tasks, TextOptions, Value, Values,
+    Written, gpus, is_cancelled,
 };
 pub use shoal_types::{Error, ErrorClass, ErrorCode, JobId, PeerId, Result};
+pub use sql::Changes;
 pub use task_mesh::{TaskMesh, this_mesh};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::TryStreamExt;
 use shoal_messages::{Capability, release_of};
 use shoal_runtime::Peer;
-use shoal_tasks::{Function, Input, Job, Progress, Submission, Task, TaskCompute, TaskRequest, Value};
+use shoal_tasks::{Counters, Function, Input, Job, Progress, Submission, Task, TaskCompute, TaskRequest, Value};
 use shoal_types::{Error, JobId, PeerId, Result, RoleChange};
 use tempfile::TempDir;
 use tokio::runtime::Handle;
@@ -82,8 +82,13 @@ impl Mesh {
     /// The text of the function's error or panic; that no peer has the task; or a failure of the mesh that has lasted
     /// for some seconds.
     pub async fn run<T: Task>(&self, task: T, input: impl Input<T>) -> Result<Vec<T::Item>> {
+        Ok(self.run_counted(task, input).await?.0)
+    }
+
+    /// Like [`Mesh::run`], and also returns the counters of a pipeline.
+    pub async fn run_counted<T: Task>(&self, task: T, input: impl Input<T>) -> Result<(Vec<T::Item>, Counters)> {
         let request = TaskRequest::new(task, input)?;
-        self.parts.retry(|| async { Submission::new(&self.peer, Ok(request.clone())).await?.await }).await
+        self.parts.retry(|| async { Submission::new(&self.peer, Ok(request.clone())).await?.counted().await }).await
     }
 
     /// Calls a function with one value, on any peer that has it.
@@ -93,7 +98,7 @@ impl Mesh {
 
     /// Prepares a job whose results come as a stream, or are stored. Awaiting the submission starts it.
     pub fn submit<T: Task>(&self, task: T, input: impl Input<T>) -> Submission<T::Item> {
-        Submission::new(&self.peer, TaskRequest::new(task, input))
+        Submission::new(&self.peer, TaskRequest::new(task, input)).streamed()
     }
 
     /// The results of a detached job of this task, which any peer may have submitted. Dropping it cancels nothing.

@@ -20,6 +20,7 @@ pub struct MeshParts {
     pub(crate) actors: Arc<ActorClient>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) spawner: Arc<dyn Spawner>,
+    pub(crate) rng: Arc<dyn Rng>,
     /// The number of jobs that tasks of this peer have waited for.
     waiters: AtomicU64,
 }
@@ -27,7 +28,7 @@ pub struct MeshParts {
 impl MeshParts {
     pub fn new(peer: Peer, clock: Arc<dyn Clock>, spawner: Arc<dyn Spawner>, rng: Arc<dyn Rng>) -> Arc<Self> {
         let actors = actor_client(Box::new(peer.clone()), clock.clone(), &*rng);
-        Arc::new(Self { peer, actors, clock, spawner, waiters: AtomicU64::new(0) })
+        Arc::new(Self { peer, actors, clock, spawner, rng, waiters: AtomicU64::new(0) })
     }
 
     pub fn peer(&self) -> &Peer {

@@ -78,6 +78,10 @@ impl TaskThreads for LinkedThreads {
     fn block_on(&self, work: BoxFuture<'static, ()>) {
         self.threads.block_on(work);
     }
+
+    fn enter_runtime(&self, poll: &mut dyn FnMut()) {
+        self.threads.enter_runtime(poll);
+    }
 }
 
 /// The mesh inside of a task. Its methods block, and the task gives up its slot while it waits for others.

@@ -72,6 +72,11 @@ impl TaskThreads for SystemThreads {
             thread::park();
         }
     }
+
+    fn enter_runtime(&self, poll: &mut dyn FnMut()) {
+        let _entered = self.runtime.enter();
+        poll();
+    }
 }
 
 struct Unpark(Thread);

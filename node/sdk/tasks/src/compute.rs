@@ -13,12 +13,17 @@ use futures::future::{self, BoxFuture, FutureExt};
 use shoal_chunker::{CutLimits, SpoolDir};
 use shoal_ports::{Clock, Compute, FrameStream, Planning, RustExecutor, Spawner, TaskIo};
 use shoal_runtime::{ActorRunner, Peer};
-use shoal_types::{JobId, JobPlan, OutputId, PeerId, Result, RustJob, TaskReport, TaskSpec, wire};
+use shoal_types::{
+    Fitness, JobId, JobPlan, OutputId, PeerId, ProgramNeeds, Result, RustJob, StagePlan, StageTraits, TaskReport,
+    TaskSpec, wire,
+};
 
 use self::outputs::Outputs;
 use self::without_engine::WithoutEngine;
 use crate::actor::ActorTypes;
+use crate::fragment::{Fragment, Sink};
 use crate::handles::{ChunkAccess, HandleStore, Lease};
+use crate::offer::{OfferedResources, TaskOffer};
 use crate::pipeline::planner;
 use crate::pipeline::source::PlanContext;
 use crate::request::{JobInput, RequestHead};
@@ -33,6 +38,11 @@ pub trait TaskThreads: Send + Sync {
 
     /// Blocks the calling task's thread until the work has finished. The work is dropped if the task is cancelled.
     fn block_on(&self, work: BoxFuture<'static, ()>);
+
+    /// Calls `poll` where the futures of a user find their runtime.
+    fn enter_runtime(&self, poll: &mut dyn FnMut()) {
+        poll();
+    }
 }
 
 /// What a [`TaskCompute`] is made of.
@@ -63,6 +73,7 @@ pub(crate) struct Shared {
     pub(crate) handles: Arc<HandleStore>,
     outputs: Outputs,
     workers: OnceLock<Arc<dyn TaskWorkers>>,
+    resources: OnceLock<OfferedResources>,
 }
 
 impl Shared {
@@ -72,6 +83,10 @@ impl Shared {
         // A worker may be killed at any time, so its peer takes the chunks over.
         let chunks = lease.chunks().cloned().collect();
         wait_for(&self.config.threads, async move { peer.request(Callback::KeepForJob { job, chunks }).await })
+    }
+
+    fn resources(&self) -> &OfferedResources {
+        self.resources.get_or_init(OfferedResources::default)
     }
 
     fn forget_in_workers(&self, job: JobId) {
@@ -85,7 +100,14 @@ impl TaskCompute {
     pub fn new(mut config: TaskComputeConfig) -> Self {
         let handles = HandleStore::install(&mut config);
         let budget = MemoryBudget::new(config.memory_bytes);
-        Self(Arc::new(Shared { config, budget, handles, outputs: Outputs::default(), workers: OnceLock::new() }))
+        Self(Arc::new(Shared {
+            config,
+            budget,
+            handles,
+            outputs: Outputs::default(),
+            workers: OnceLock::new(),
+            resources: OnceLock::new(),
+        }))
     }
 
     /// Connects it to its peer, as soon as that has started.
@@ -101,6 +123,11 @@ impl TaskCompute {
     /// Has workers run the code of shipped jobs, which otherwise runs in this process. Only the first call counts.
     pub fn use_workers(&self, workers: Arc<dyn TaskWorkers>) {
         self.0.workers.get_or_init(|| workers);
+    }
+
+    /// Sets the labels and GPUs for tasks that run in this process. Call it before the peer starts.
+    pub fn offer(&self, offer: TaskOffer) {
+        self.0.resources.get_or_init(|| OfferedResources::new(offer));
     }
 
     /// Has the outputs of tasks count as exchange memory of the peer's engine, and spill when that has no room.
@@ -148,12 +175,27 @@ impl RustExecutor for TaskCompute {
         wire::decode_prefix::<RequestHead>(&job.request).is_ok_and(|(head, _)| head.output.is_some())
     }
 
+    fn stage_traits(&self, stage: &StagePlan, needs: &ProgramNeeds) -> Result<StageTraits> {
+        let (Fragment { step, sink, mut traits, .. }, _) = wire::decode_prefix(&stage.fragment)?;
+        traits.is_streamable = matches!(sink, Sink::Answer);
+        traits.programs.extend((step.has_needs() && !needs.is_empty()).then(|| needs.clone()));
+        Ok(traits)
+    }
+
+    fn fitness(&self, needs: &ProgramNeeds) -> Option<Fitness> {
+        self.0.workers.get().is_none().then(|| self.0.resources().fitness(needs))
+    }
+
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {
         attempt::run(self.0.clone(), task, fragment, io).boxed()
     }
 
     fn output(&self, output: OutputId, bucket: u32) -> Result<FrameStream> {
         Ok(self.0.outputs.bucket(output, bucket, self.0.config.peer)?.into_frames(self.0.config.spawner.clone()))
+    }
+
+    fn drop_output(&self, output: OutputId) {
+        self.0.outputs.remove(output);
     }
 
     fn release(&self, job: JobId) {

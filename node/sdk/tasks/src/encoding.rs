@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use shoal_types::wire::{self, PostcardError};
 use shoal_types::{Error, Result};
 
-use self::canonical::Canonical;
+pub(crate) use self::canonical::Canonical;
 pub(crate) use self::round_trip::{CheckedEncoder, compare, read_back};
 use crate::task::signature_of;
 

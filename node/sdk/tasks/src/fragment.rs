@@ -6,13 +6,16 @@
 //!
 //! A task finds its own part without reading those of the others.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_messages::TASK_ANSWER_MARK;
-use shoal_types::{BuildRule, ChunkRef, Error, Format, ProgramOutput, Result, wire};
+use shoal_types::{BuildRule, ChunkRef, Error, Format, ProgramOutput, Result, StageTraits, wire};
 
+use crate::offer::GpuShare;
 use crate::pipeline::destination::Destination;
-use crate::pipeline::step::PipelineStep;
+use crate::pipeline::step::{Action, PipelineStep};
 use crate::task::TaskIdentity;
 
 /// The most bytes of the parts of one stage. With the rest of its job they fit into a record.
@@ -23,16 +26,21 @@ pub(crate) struct Fragment {
     pub(crate) task: TaskIdentity,
     pub(crate) step: Step,
     pub(crate) sink: Sink,
+    /// What its coordinator must know.
+    pub(crate) traits: StageTraits,
     pub(crate) scope: TaskScope,
     /// The number of parts that follow.
     pub(crate) parts: u32,
 }
 
-/// What a task passes on to the jobs that it submits.
+/// What the thread of a task knows. It passes the depth and the builds on to the jobs that it submits.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct TaskScope {
     pub(crate) depth: u8,
     pub(crate) builds: BuildRule,
+    /// The peer sets them when the task begins.
+    #[serde(skip)]
+    pub(crate) gpus: Option<Arc<GpuShare>>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -97,7 +105,23 @@ pub(crate) enum Content {
 impl Step {
     /// Whether an answer of this step consists of the names of stored objects.
     pub(crate) fn gives_names(&self) -> bool {
-        matches!(self, Self::Publish(_) | Self::Pipeline(PipelineStep { destination: Destination::Files(_), .. }))
+        matches!(
+            self,
+            Self::Publish(_)
+                | Self::Pipeline(PipelineStep { destination: Destination::Files(_) | Destination::Table(_), .. })
+        )
+    }
+
+    pub(crate) fn calls_user_code(&self) -> bool {
+        !matches!(
+            self,
+            Self::Concatenate | Self::Publish(_) | Self::Pipeline(PipelineStep { action: Action::Commit, .. })
+        )
+    }
+
+    /// Whether the labels, GPUs and concurrency of the job apply to it.
+    pub(crate) fn has_needs(&self) -> bool {
+        self.calls_user_code() && !matches!(self, Self::Pipeline(PipelineStep { action: Action::Outline, .. }))
     }
 }
 

@@ -2,33 +2,36 @@
 
 use std::fmt;
 use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, Stream, StreamExt, TryStreamExt};
 use shoal_messages::TASK_ANSWER_MARK;
-use shoal_runtime::{Answer, Peer};
+use shoal_runtime::{Answer, Peer, Update};
 use shoal_types::{Error, JobId, JobState, JobSummary, Result};
 
 use crate::encoding::decode;
 use crate::fragment::answer_header;
 use crate::handles::Lease;
 use crate::run::RecordBuffer;
-use crate::{Task, Value};
+use crate::{Counters, Task, Value};
 
 /// A job that the mesh runs: a [`Stream`] of its results. Awaiting it gives all of them.
 ///
-/// The results come when the last task is done, one frame in memory at a time. Dropping it cancels the job, unless
-/// that is detached.
+/// Results arrive as their tasks finish, so an error may follow some of them. Dropping it cancels the job, unless that
+/// is detached.
 #[must_use = "dropping a job that is not detached cancels it"]
 pub struct Job<T> {
     id: JobId,
     results: BoxStream<'static, Result<T>>,
+    /// Set when the results have ended.
+    counters: Arc<OnceLock<Counters>>,
 }
 
 /// How far a job is.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Progress {
     /// The tasks of all stages; 0 until the job is planned.
@@ -39,6 +42,8 @@ pub struct Progress {
     pub reruns: u32,
     /// Whether the job has ended, however. One that is not detached ends when its results are read.
     pub is_over: bool,
+    /// The counters of a pipeline, over the tasks that have finished.
+    pub counters: Counters,
 }
 
 impl<T: Value> Job<T> {
@@ -50,6 +55,12 @@ impl<T: Value> Job<T> {
     /// The next result; `None` after the last. Nothing follows an error.
     pub async fn next(&mut self) -> Option<Result<T>> {
         self.results.next().await
+    }
+
+    /// Waits for the remaining results, and returns them with the final counters of a pipeline.
+    pub async fn counted(self) -> Result<(Vec<T>, Counters)> {
+        let counters = self.counters.clone();
+        Ok((self.await?, counters.get().cloned().unwrap_or_default()))
     }
 
     /// Follows the job of a task, which any peer may have submitted.
@@ -69,13 +80,20 @@ impl<T: Value> Job<T> {
     }
 
     pub(crate) fn of_id(peer: Peer, id: JobId, header: Bytes) -> Self {
-        let results = async move { peer.job_result(id).await.map(|answer| Self::of_answer(answer, header)) };
-        Self { id, results: stream::once(results).try_flatten().fuse().boxed() }
+        let updates = stream::once(async move { peer.job_result(id).await.map(|answer| answer.updates) });
+        Self::of_answer(Answer { job: id, is_repeated: false, updates: updates.try_flatten().boxed() }, header)
     }
 
     /// `header` is the first frame that the answer must have.
-    pub(crate) fn of_answer(answer: Answer, header: Bytes) -> Self {
-        let id = answer.job;
+    pub(crate) fn of_answer(mut answer: Answer, header: Bytes) -> Self {
+        let (id, counters) = (answer.job, Arc::<OnceLock<Counters>>::default());
+        let noted = counters.clone();
+        let note = move |update: &Update| {
+            if let Update::Summary(job) = update {
+                noted.get_or_init(|| job.counters.clone());
+            }
+        };
+        answer.updates = answer.updates.inspect_ok(note).boxed();
         let next = |(mut answer, mut header, mut records): (Answer, Option<Bytes>, RecordBuffer)| async move {
             loop {
                 if let Some(value) = records.next(decode) {
@@ -91,7 +109,8 @@ impl<T: Value> Job<T> {
                 }
             }
         };
-        Self { id, results: stream::try_unfold((answer, Some(header), RecordBuffer::default()), next).fuse().boxed() }
+        let results = stream::try_unfold((answer, Some(header), RecordBuffer::default()), next).fuse().boxed();
+        Self { id, results, counters }
     }
 }
 
@@ -131,12 +150,12 @@ impl<T> fmt::Debug for Job<T> {
 impl From<&JobSummary> for Progress {
     fn from(job: &JobSummary) -> Self {
         let is_over = !matches!(job.state, JobState::Planning | JobState::Running);
-        job.stages.iter().fold(Self { is_over, ..Self::default() }, |sum, stage| Self {
+        job.stages.iter().fold(Self { is_over, counters: job.counters.clone(), ..Self::default() }, |sum, stage| Self {
             tasks: sum.tasks + stage.tasks,
             done: sum.done + stage.done,
             running: sum.running + stage.running,
             reruns: sum.reruns + stage.reruns,
-            is_over,
+            ..sum
         })
     }
 }
@@ -144,6 +163,9 @@ impl From<&JobSummary> for Progress {
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {} tasks done", self.done, self.tasks)?;
-        if self.reruns > 0 { write!(f, ", {} run again", self.reruns) } else { Ok(()) }
+        if self.reruns > 0 {
+            write!(f, ", {} run again", self.reruns)?;
+        }
+        self.counters.iter().try_for_each(|(name, sum)| write!(f, "; {name}: {sum}"))
     }
 }

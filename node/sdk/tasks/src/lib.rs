@@ -22,6 +22,7 @@ mod handles;
 mod job;
 mod key_ranges;
 mod merge;
+mod offer;
 mod output;
 mod panics;
 mod pipeline;
@@ -45,12 +46,16 @@ pub use handles::{
     Broadcast, BroadcastObject, Cached, CachedPartition, EncodedRows, EncodedValue, FromObject, Handle, HandleStore,
 };
 pub use job::{Job, Progress};
+pub use offer::{TaskOffer, gpus};
 pub use panics::{install_panic_hook, note_panic};
+pub use pipeline::counters::{Counter, Counters};
 pub use pipeline::dataset::Dataset;
 pub use pipeline::files::{CsvOptions, InputFile, TextOptions};
+pub use pipeline::query::run_statement;
 pub use pipeline::rows::Rows;
 pub use pipeline::shuffle::Key;
 pub use pipeline::source::Sources;
+pub use pipeline::table_sink::{TableWrite, Written};
 pub use registry::Tasks;
 pub use request::{Input, ObjectNames, TaskRequest};
 pub use returns::{Outcome, Values};

@@ -10,8 +10,10 @@
 
 pub(crate) mod cached;
 pub(crate) mod context;
+pub(crate) mod counters;
 pub(crate) mod dataset;
 pub(crate) mod destination;
+pub(crate) mod diverted;
 pub(crate) mod file_sink;
 pub(crate) mod files;
 pub(crate) mod graph;
@@ -23,3 +25,4 @@ mod sequence;
 pub(crate) mod shuffle;
 pub(crate) mod source;
 pub(crate) mod step;
+pub(crate) mod table_sink;

@@ -13,7 +13,10 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_ports::{Planning, TableFile};
 use shoal_table_guard::TableGuard;
-use shoal_types::{ChunkId, Error, JobPlan, ObjectName, ProgramOutput, Result, StageId, StageInput, StagePlan, wire};
+use shoal_types::{
+    ChunkId, Error, JobPlan, ObjectName, ProgramOutput, Result, StageId, StageInput, StagePlan, StageTraits,
+    is_remote_url, wire,
+};
 
 use crate::chunk::COMPRESSED_BYTES_MAX;
 use crate::fragment::{Content, Fragment, Piece, Sink, Step};
@@ -72,7 +75,7 @@ pub(crate) async fn plan(
         }
         JobInput::Pipeline(_) => return Err(Error::bug("a pipeline was planned as another kind of task")),
         JobInput::Objects(names) => {
-            let files = resolve(names, &planning).await?;
+            let files = resolve(names, false, &planning).await?;
             let bytes: u64 = files.iter().filter_map(TableFile::manifest).map(|manifest| manifest.bytes).sum();
             let groups = group_pieces(&files, (bytes / MAP_TASKS_WANTED).min(MAP_TASK_BYTES_MAX))?;
             let parts = groups.iter().map(wire::encode).collect::<Result<Vec<_>>>()?;
@@ -133,7 +136,8 @@ impl Stages {
     fn push(&mut self, title: &str, step: Step, sink: Sink, parts: &[Bytes], inputs: Vec<StageInput>) -> Result<()> {
         let (task, partitions) = (self.head.task.clone(), parts.len() as u32);
         let title = format!("{title} {}", task.name);
-        let fragment = Fragment { task, step, sink, scope: self.head.scope(), parts: partitions }.encode(parts)?;
+        let (traits, scope) = (StageTraits::default(), self.head.scope());
+        let fragment = Fragment { task, step, sink, traits, scope, parts: partitions }.encode(parts)?;
         self.stages.push(StagePlan { title, fragment, partitions, buckets: 1, inputs, chunks: Vec::new() });
         Ok(())
     }
@@ -170,17 +174,22 @@ pub(crate) fn split_values(records: &Bytes, count: u64) -> Vec<Bytes> {
 }
 
 /// The objects that the names stand for, each once.
-pub(crate) async fn resolve(names: Vec<String>, planning: &Arc<dyn Planning>) -> Result<Vec<TableFile>> {
+pub(crate) async fn resolve(
+    names: Vec<String>,
+    allows_empty: bool,
+    planning: &Arc<dyn Planning>,
+) -> Result<Vec<TableFile>> {
     let look_up = |name: String| {
         let found = planning.resolve(name.clone());
         async move {
-            found.await.map_err(|error| match error {
-                Error::NotFound { .. } => Error::not_found(
+            match found.await {
+                Err(Error::NotFound { .. }) if allows_empty => Ok(Vec::new()),
+                Err(Error::NotFound { .. }) if !is_remote_url(&name) => Err(Error::not_found(
                     format!("'{name}' names no object of the mesh"),
                     "see what there is with Mesh::list, and bring local files in with Mesh::put",
-                ),
-                other => other,
-            })
+                )),
+                found => found,
+            }
         }
     };
     let lookups: Vec<_> = names.iter().cloned().map(look_up).collect();
@@ -257,15 +266,25 @@ pub(crate) fn chunks_of(group: &[Piece]) -> Vec<ChunkId> {
     group.iter().filter_map(stored).collect()
 }
 
-/// Refuses a folder that is no place for results, before any work is done.
-pub(crate) async fn check_output(output: &ProgramOutput, planning: &Arc<dyn Planning>) -> Result<()> {
-    let folder = output.folder.trim_end_matches('/');
+/// Refuses a folder to which files cannot be added.
+pub(crate) async fn check_folder(folder: &str, planning: &Arc<dyn Planning>) -> Result<()> {
+    let Some(guard) = guard_of(folder, planning)? else { return Ok(()) };
+    Box::pin(guard.check_output(folder)).await
+}
+
+fn guard_of(folder: &str, planning: &Arc<dyn Planning>) -> Result<Option<TableGuard>> {
     if ObjectName::new(format!("{folder}/part")).and_then(ObjectName::for_clients).is_err() {
-        let what = format!("'{}' is no folder of the mesh", output.folder);
+        let what = format!("'{folder}' is no folder of the mesh");
         return Err(Error::invalid(what, "name a bucket, or a folder in one: counts/2026/"));
     }
     planning.check_write(folder)?;
-    let Some(guard) = planning.table_store().map(TableGuard) else { return Ok(()) };
+    Ok(planning.table_store().map(TableGuard))
+}
+
+/// Refuses a folder that is no place for results, before any work is done.
+pub(crate) async fn check_output(output: &ProgramOutput, planning: &Arc<dyn Planning>) -> Result<()> {
+    let folder = output.folder.trim_end_matches('/');
+    let Some(guard) = guard_of(folder, planning)? else { return Ok(()) };
     if output.overwrites {
         return Box::pin(guard.check_overwrite(folder)).await;
     }

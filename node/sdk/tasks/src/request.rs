@@ -142,8 +142,13 @@ impl<T> TaskRequest<T> {
         if let JobInput::Pipeline(input) = &mut self.input {
             input.destination = Destination::Files(FileSink::json(output.clone()));
         }
-        let output = Some(output);
-        TaskRequest { head: RequestHead { output, ..self.head }, input: self.input, results: PhantomData }
+        self.head.output = Some(output);
+        self.giving()
+    }
+
+    /// The same request, whose destination gives results of another type.
+    pub(crate) fn giving<U>(self) -> TaskRequest<U> {
+        TaskRequest { head: self.head, input: self.input, results: PhantomData }
     }
 
     pub(crate) fn to_job(&self) -> Result<RustJob> {
@@ -183,7 +188,7 @@ impl RequestHead {
     }
 
     pub(crate) fn scope(&self) -> TaskScope {
-        TaskScope { depth: self.depth, builds: self.builds.clone() }
+        TaskScope { depth: self.depth, builds: self.builds.clone(), gpus: None }
     }
 
     /// For `shoal job ls`: `words over texts/ into counts/`.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt};
 use shoal_runtime::Peer;
-use shoal_types::{JobOptions, JobWork, RequestId, Result};
+use shoal_types::{JobOptions, JobTerms, JobWork, ProgramNeeds, RequestId, Result, ResultOrder};
 
 use crate::fragment::answer_header;
 use crate::plan::check_file_limit;
@@ -17,12 +17,47 @@ pub struct Submission<T> {
     pub(crate) peer: Peer,
     pub(crate) request: Result<TaskRequest<T>>,
     pub(crate) options: JobOptions,
+    terms: JobTerms,
 }
 
 impl<T> Submission<T> {
     #[doc(hidden)]
     pub fn new(peer: &Peer, request: Result<TaskRequest<T>>) -> Self {
-        Self { peer: peer.clone(), request, options: JobOptions::default() }
+        Self { peer: peer.clone(), request, options: JobOptions::default(), terms: peer.terms().clone() }
+    }
+
+    /// Gives each result as soon as those before it are there, unless the job stores them.
+    #[doc(hidden)]
+    pub fn streamed(mut self) -> Self {
+        self.terms.early_results = Some(ResultOrder::Input);
+        self
+    }
+
+    /// Gives the results in the order in which their tasks finish. Those of one task keep their order.
+    pub fn as_completed(mut self) -> Self {
+        self.terms.early_results = Some(ResultOrder::Completion);
+        self
+    }
+
+    /// Runs the job's functions only on peers that have this label with this value. Call it once for each label.
+    pub fn label(mut self, name: &str, value: &str) -> Self {
+        self.terms.needs.labels.insert(name.to_owned(), value.to_owned());
+        self
+    }
+
+    /// Sets GPUs aside for each task: a whole number, or a share of one such as 0.25. See [`gpus`](crate::gpus).
+    pub fn gpus(mut self, gpus: impl Into<f64>) -> Self {
+        match ProgramNeeds::parse_gpus(&gpus.into().to_string()) {
+            Ok(milli_gpus) => self.terms.needs.milli_gpus = milli_gpus,
+            Err(error) => self.request = Err(error),
+        }
+        self
+    }
+
+    /// Runs at most so many tasks of each stage at once, on all peers together.
+    pub fn concurrency(mut self, tasks: u32) -> Self {
+        self.terms.needs.concurrency = Some(tasks);
+        self
     }
 
     /// Lets the job go on without this program, and without its [`Job`]. The mesh keeps its results for a day.
@@ -80,8 +115,14 @@ impl<T> Submission<T> {
     }
 
     fn stored(self, folder: &str, overwrites: bool) -> Submission<String> {
-        let request = self.request.map(|request| request.stored_in(folder, overwrites));
-        Submission { peer: self.peer, request, options: self.options }
+        self.with_request(|request| Ok(request.stored_in(folder, overwrites)))
+    }
+
+    pub(crate) fn with_request<U>(
+        self,
+        change: impl FnOnce(TaskRequest<T>) -> Result<TaskRequest<U>>,
+    ) -> Submission<U> {
+        Submission { peer: self.peer, request: self.request.and_then(change), options: self.options, terms: self.terms }
     }
 }
 
@@ -90,7 +131,7 @@ impl<T: Value> IntoFuture for Submission<T> {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        let Self { peer, request, options } = self;
+        let Self { peer, request, options, terms } = self;
         async move {
             let mut request = request?;
             check_file_limit(&request.head, &request.input)?;
@@ -99,6 +140,11 @@ impl<T: Value> IntoFuture for Submission<T> {
                 let what = "request_id and keep_for are for jobs whose results are kept";
                 return Err(shoal_types::Error::invalid(what, "add detached or store_in, or leave them out"));
             }
+            if terms.early_results == Some(ResultOrder::Completion) && (options.is_detached || is_stored) {
+                let what = "as_completed is for results that the program reads while the job runs";
+                return Err(shoal_types::Error::invalid(what, "leave it out of a job that is detached or stored"));
+            }
+            let peer = peer.with_terms(terms);
             let header = answer_header(&request.head.task, is_stored);
             let values = store_large_values(&peer, &mut request.input).await?;
             let answer = peer.submit(JobWork::Rust(request.to_job()?), options, Vec::from_iter(values)).await?;

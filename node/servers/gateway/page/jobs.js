@@ -119,6 +119,7 @@ export function drawJob(panel, job, state, instead, planned = []) {
     job.rows !== null && plural(job.rows, "row"),
     read && `${bytes(read)} read, ${Math.round((job.scanned_local_bytes / read) * 100)}% where it lay`,
     job.fetched_bytes && `${bytes(job.fetched_bytes)} exchanged`,
+    ...Object.entries(job.counters ?? {}).map(([name, sum]) => `${name}: ${count(sum)}`),
   ];
   say(get("facts"), facts.filter(Boolean).join(" · "));
   const error = get("error");

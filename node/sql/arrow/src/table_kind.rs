@@ -16,6 +16,8 @@ pub enum TableKind {
     Words,
     Workbook,
     Orc,
+    /// The blocks of a Rust pipeline. No table function stands for it.
+    Columns,
 }
 
 impl TableKind {

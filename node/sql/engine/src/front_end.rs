@@ -16,6 +16,7 @@ mod merge_clause;
 mod outer_references;
 mod registry;
 mod sql;
+mod staged_rows;
 pub(crate) mod summarize;
 mod table_options;
 mod table_request;

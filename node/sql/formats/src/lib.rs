@@ -11,6 +11,7 @@
 //!
 //! This crate is internal to Shoal and may change in any release.
 
+pub mod columns;
 pub mod csv;
 pub mod detection;
 pub mod encoding;

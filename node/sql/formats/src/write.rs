@@ -14,6 +14,7 @@ use arrow::json::{LineDelimitedWriter, WriterBuilder};
 pub use cells::{CellFormatter, NestedFormat};
 pub use csv::CsvStyle;
 pub use options::{FormatKind, WriteOptions};
+pub(crate) use plain_types::texts;
 pub use plain_types::{TypeSet, check_parquet_types, conform, plain_schema};
 pub use target::{Compression, CopyTarget};
 pub use unique_names::unique_names;

@@ -9,7 +9,11 @@
 use std::fmt;
 
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName};
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::Token;
 use shoal_types::{Error, Result, is_remote_url, is_web_url, shown_url};
+
+use crate::dialect::ShoalDialect;
 
 /// The name of the only catalog, which a three-part name begins with.
 pub const CATALOG: &str = "shoal";
@@ -27,6 +31,19 @@ pub struct TableName {
 }
 
 impl TableName {
+    /// Reads a name that stands by itself: `shop.orders`, or a folder or URL without quotes.
+    pub fn parse(text: &str) -> Result<Self> {
+        if text.contains('/') {
+            return Self::of(&ObjectName::from(vec![Ident::with_quote('\'', text)]));
+        }
+        let parse = || {
+            let mut parser = Parser::new(&ShoalDialect).try_with_sql(text)?;
+            let name = parser.parse_object_name(false)?;
+            parser.expect_token(&Token::EOF).map(|_| name)
+        };
+        Self::of(&parse().map_err(|_| Error::invalid(format!("'{text}' is not the name of a table"), NAMES))?)
+    }
+
     /// Checks the name of a table or view. A bare name is refused: in a script it means a named query.
     pub(crate) fn of(name: &ObjectName) -> Result<Self> {
         let path = normalized_path(name);

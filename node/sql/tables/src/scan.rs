@@ -9,6 +9,7 @@ mod avro;
 #[path = "scan/no_avro.rs"]
 mod avro;
 mod bytes;
+mod columns;
 mod csv;
 mod exec;
 mod fault;
@@ -79,6 +80,8 @@ pub enum RecordFormat {
     Avro,
     /// Arrow IPC, file or stream.
     Arrow,
+    /// The blocks of a Rust pipeline.
+    Columns,
     /// A sheet of a workbook.
     Workbook,
     /// Raw decompressed bytes: each row is the file's name and a piece of the file. Slices end at line ends if

@@ -1,4 +1,4 @@
-//! Hands a large answer to its reader while the last stage still runs.
+//! Hands an answer to its reader while the last stage still runs: a large one, or any whose reader asks for that.
 //!
 //! ```text
 //!   partitions   0 1 2 3 │ 4 5 6 7 8 │ 9 10 11 …
@@ -6,7 +6,9 @@
 //!                dropped │           │
 //! ```
 
-use shoal_types::{InputPin, OutputId, TaskReport};
+use std::collections::BTreeMap;
+
+use shoal_types::{InputPin, OutputId, ResultOrder, TaskReport};
 
 use super::{Action, Job, Phase, Place};
 use crate::task::TaskState;
@@ -23,12 +25,21 @@ pub(super) struct AnswerStream {
     bytes: u64,
     /// How many outputs the reader has. `None` until the stream begins.
     read: Option<usize>,
+    /// Set if the outputs leave in the order in which their tasks first finished.
+    completions: Option<Completions>,
 }
 
-/// Neighbouring outputs of the last stage.
+#[derive(Debug, Default)]
+struct Completions {
+    partitions: Vec<usize>,
+    /// The position of each partition in that list.
+    positions: BTreeMap<usize, usize>,
+}
+
+/// Consecutive outputs of the answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AnswerRun {
-    /// The partition of the first.
+    /// The position of the first.
     pub first: usize,
     pub outputs: Vec<InputPin>,
     pub is_last: bool,
@@ -38,6 +49,12 @@ impl Job {
     /// Lets a large answer leave in runs. Only if no task of the last stage can refute the plan.
     pub fn allow_answer_stream(&mut self) {
         self.answer.is_allowed = true;
+    }
+
+    /// Lets each output leave as soon as its turn has come, however small the answer is.
+    pub fn stream_answer(&mut self, order: ResultOrder) {
+        let completions = (order == ResultOrder::Completion).then(Completions::default);
+        self.answer = AnswerStream { is_allowed: true, read: Some(0), completions, ..AnswerStream::default() };
     }
 
     /// Whether the answer leaves by [`Job::next_run`]. [`Action::Answered`] then only says that all tasks are done.
@@ -50,9 +67,9 @@ impl Job {
         let (first, at) = (self.answer.read.filter(|_| self.phase != Phase::Over)?, self.stages.len() - 1);
         let (stage, mut outputs, mut bytes) = (&self.stages[at], Vec::new(), 0u64);
         // The last run ends the job, which needs the reports of all tasks.
-        let end = stage.tasks.len() - usize::from(!stage.is_done());
-        for (partition, task) in stage.tasks[..end].iter().enumerate().skip(first) {
-            let TaskState::Done { attempt, peer, report } = &task.state else { break };
+        let end = stage.tasks.len() - usize::from(!self.is_complete());
+        for partition in (first..end).map_while(|position| self.partition_at(position)) {
+            let TaskState::Done { attempt, peer, report } = &stage.tasks[partition].state else { break };
             let output = OutputId { task: self.task_id((at, partition)), attempt: *attempt };
             outputs.push(InputPin { output, holder: *peer });
             bytes = bytes.saturating_add(size(report));
@@ -74,7 +91,7 @@ impl Job {
         let (Some(read), at) = (self.answer.read.filter(|_| self.phase != Phase::Over), self.stages.len() - 1) else {
             return;
         };
-        for partition in 0..read {
+        for partition in Vec::from_iter((0..read).filter_map(|position| self.partition_at(position))) {
             if matches!(self.stages[at].tasks[partition].state, TaskState::Done { .. }) {
                 self.set_state((at, partition), TaskState::Pending);
             }
@@ -89,8 +106,14 @@ impl Job {
         self.hold_answer_from(usize::MAX);
     }
 
-    pub(super) fn count_answer(&mut self, (at, _): Place, report: &TaskReport) {
+    pub(super) fn count_answer(&mut self, (at, partition): Place, report: &TaskReport) {
         if at + 1 == self.stages.len() {
+            if let Some(Completions { partitions, positions }) = &mut self.answer.completions {
+                positions.entry(partition).or_insert_with(|| {
+                    partitions.push(partition);
+                    partitions.len() - 1
+                });
+            }
             self.answer.outputs += 1;
             self.answer.bytes = self.answer.bytes.saturating_add(size(report));
         }
@@ -98,7 +121,12 @@ impl Job {
 
     /// Whether the reader has a task's output, so that its loss costs nothing.
     pub(super) fn is_read(&self, (at, partition): Place) -> bool {
-        at + 1 == self.stages.len() && self.answer.read.is_some_and(|read| partition < read)
+        let position = self.answer.completions.as_ref().map_or(Some(&partition), |it| it.positions.get(&partition));
+        at + 1 == self.stages.len() && self.answer.read.zip(position).is_some_and(|(read, position)| *position < read)
+    }
+
+    fn partition_at(&self, position: usize) -> Option<usize> {
+        self.answer.completions.as_ref().map_or(Some(position), |it| it.partitions.get(position).copied())
     }
 
     /// Begins the stream once the answer has proved large, and holds back the tasks that are far ahead of the reader.

@@ -37,6 +37,9 @@ impl Job {
     pub(super) fn fail(&mut self, output: OutputId, peer: PeerId, error: Error, actions: &mut Vec<Action>) {
         let Some(((at, partition), attempt)) = self.running_attempt(output, peer) else { return };
         actions.push(Action::Happened(JobEvent::AttemptFailed { output, peer, error: error.clone() }));
+        if self.postpone_failure((at, partition), &error, actions) {
+            return;
+        }
         let (config, patience, has_time) = (self.config, self.patience, self.time.is_some());
         let waits = match error {
             Error::Busy { retry_after_ms, .. } => Some(Duration::from_millis(retry_after_ms).min(WAITING_PAUSE)),

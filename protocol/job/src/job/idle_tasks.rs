@@ -5,13 +5,15 @@
 
 use shoal_types::{InputPin, StageId, StageInput, StageTraits};
 
-use super::Job;
+use super::{Job, RowSearch};
 
 impl Job {
-    /// Tells how the tasks of a stage share its input.
+    /// Tells which tasks of a stage are needed.
     pub fn describe_stage(&mut self, stage: StageId, traits: &StageTraits) {
-        if let Some(stage) = self.stages.get_mut(stage.0 as usize).filter(|_| traits.task_bytes_min > 0) {
-            stage.sharing = Some(traits.clone());
+        if let Some(stage) = self.stages.get_mut(stage.0 as usize) {
+            stage.sharing = (traits.task_bytes_min > 0).then(|| traits.clone());
+            stage.search = traits.rows_wanted.map(RowSearch::new);
+            stage.lacks_counts = traits.has_counters;
         }
     }
 

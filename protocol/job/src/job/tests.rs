@@ -1,5 +1,6 @@
 mod answer_stream;
 mod cache_affinity;
+mod early_stop;
 mod guests;
 mod idle_tasks;
 mod over_time;

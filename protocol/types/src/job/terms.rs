@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, JobWork, PeerId, ProgramNeeds, RequestId, Result};
+use crate::{Error, JobWork, PeerId, ProgramNeeds, QuerySource, RequestId, Result};
 
 /// How a job's tasks are run. Its subqueries and statements inherit them. Start from [`Default`], and set fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,12 +20,22 @@ pub struct JobTerms {
     pub is_fresh: bool,
     /// Whether each task runs on two machines, which must agree.
     pub verifies: bool,
+    /// Set if the results of a Rust job leave as its tasks finish.
+    #[serde(default)]
+    pub early_results: Option<ResultOrder>,
     /// The peer that has the inputs of its programs. Only the first coordinator knows it.
     #[serde(skip)]
     pub near: Option<PeerId>,
     /// The process at the coordinator that waits for the job, and gives up its slot meanwhile. It is not stored.
     #[serde(skip)]
     pub waiter: Option<RequestId>,
+}
+
+/// The order in which the outputs of a job's last tasks reach its reader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ResultOrder {
+    Input,
+    Completion,
 }
 
 impl JobTerms {
@@ -79,6 +89,12 @@ pub struct StageTraits {
     pub is_streamable: bool,
     /// If not 0, peers prefetch a partitioned input of so many bytes or more. A task then reads about its own bucket.
     pub prefetch_bytes_min: u64,
+    /// If set, its reader takes only so many rows, from its first tasks. The other tasks need not run.
+    pub rows_wanted: Option<u64>,
+    /// Whether its tasks count, so that the job needs the report of each, even if its output is no longer needed.
+    pub has_counters: bool,
+    /// A statement that the coordinator runs after this stage, which is the last, and before the job is done.
+    pub final_statement: Option<QuerySource>,
 }
 
 impl StageTraits {

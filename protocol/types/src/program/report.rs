@@ -46,6 +46,9 @@ impl ProgramReport {
     /// The group of counters that tell what was verified.
     pub const VERIFIED: &str = "verified";
 
+    /// The group of a pipeline's counters.
+    pub const PIPELINE: &str = "pipeline";
+
     /// The most counters with different names.
     pub const COUNTERS_MAX: usize = 256;
 

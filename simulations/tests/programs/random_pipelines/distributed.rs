@@ -1,6 +1,8 @@
 //! Each step as operators of a `Dataset`.
 
 use std::collections::HashSet;
+use std::future::poll_fn;
+use std::task::Poll;
 
 use shoal_mesh::{Dataset, Error, Sources};
 
@@ -34,6 +36,34 @@ pub(super) fn apply(step: Step, from: &Sources, earlier: &[Dataset<Row>]) -> Dat
         Count => left().count().map(unnamed),
         Take if step.is_ordered => left().take(step.count()),
         Take => left().sort().take(step.count()),
+        FindFirst if step.is_ordered => left().find_first(move |row| !step.keeps(row)),
+        FindFirst => left().sort().find_first(move |row| !step.keeps(row)),
+        MapAsync => left().map_async(1 + step.count() % 9, async move |row| {
+            yield_times(row.1 % 3).await;
+            step.rekey(row)
+        }),
+        // Two samples with one seed are the same rows, so what one lacks restores the input.
+        Sample => {
+            let numbered = left().zip_with_index().map(|(row, index)| (index, row));
+            let sample = || numbered.clone().sample(0.4, step.salt);
+            numbered.clone().anti_join(sample()).union(sample()).map(|(_, row)| row)
+        }
+        Shared => left().shared(),
+        ZipWithIndex if step.is_ordered => left().zip_with_index().map(|((name, _), index)| (name, index)),
+        ZipWithIndex => left().zip_with_index().map(move |(_, index)| unnamed(index)),
+        FoldByKey => {
+            let append = |earlier: Vec<u64>, later: Vec<u64>| [earlier, later].concat();
+            let values = left().fold_by_key(Vec::new, move |values, value| append(values, vec![value]), append);
+            values.map_values(move |values| step.combine_all(values))
+        }
+        GroupSorted => left()
+            .group_sorted_by_key(move |value| if step.is_ordered { value % 5 } else { *value })
+            .map_values(move |values| step.digest(values)),
+        Cogroup => left().cogroup(right()).map_values(move |(left, right)| {
+            step.pair(left.reduce(|a, b| step.combine(a, b)), right.reduce(u64::wrapping_add))
+        }),
+        SemiJoin => left().semi_join(right()),
+        AntiJoin => left().anti_join(right()),
         Union => left().union(right()),
         Repartition => left().repartition(step.partitions()),
         PartitionByKey => left().partition_by_key(),
@@ -52,4 +82,14 @@ pub(super) fn apply(step: Step, from: &Sources, earlier: &[Dataset<Row>]) -> Dat
         RightJoin => left().right_join(right()).map_values(move |(a, b)| step.pair(a, b)),
         FullJoin => left().full_join(right()).map_values(move |(a, b)| step.pair(a, b)),
     }
+}
+
+async fn yield_times(mut times: u64) {
+    poll_fn(|context| {
+        let Some(fewer) = times.checked_sub(1) else { return Poll::Ready(()) };
+        times = fewer;
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }

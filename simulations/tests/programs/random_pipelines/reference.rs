@@ -15,9 +15,11 @@ pub(super) struct Table {
 
 pub(super) fn apply(step: Step, earlier: &[Table]) -> Table {
     let is_ordered = match step.operator {
-        Empty | Values | Uniform | Skewed | Fold | Reduce | Count | Take => true,
+        Empty | Values | Uniform | Skewed | Fold | Reduce | Count | Take | FindFirst => true,
         Sort | SortBy | SortByKey | TopK | TopKBy | TopKByKey => true,
         Map | TryMap | MapValues | Filter | FilterMap | FlatMap | TryFlatMap | MapPartitions => step.is_ordered,
+        MapAsync | Shared | ZipWithIndex => step.is_ordered,
+        Sample | FoldByKey | GroupSorted | Cogroup | SemiJoin | AntiJoin => false,
         Union => step.is_ordered && earlier[step.right].is_ordered,
         Repartition => step.is_ordered && step.partitions() == 1,
         PartitionByKey => false,
@@ -28,11 +30,12 @@ pub(super) fn apply(step: Step, earlier: &[Table]) -> Table {
 
 fn compute_rows(step: Step, earlier: &[Table]) -> Vec<Row> {
     let left = || earlier[step.left].rows.iter().copied();
+    let right = || earlier[step.right].rows.iter().copied();
     match step.operator {
         Empty => Vec::new(),
         Values => step.source_rows(0),
         Uniform | Skewed => (0..step.partitions()).flat_map(|partition| step.source_rows(partition.into())).collect(),
-        Map | TryMap => left().map(|row| step.rekey(row)).collect(),
+        Map | TryMap | MapAsync => left().map(|row| step.rekey(row)).collect(),
         MapValues => left().map(|(name, value)| (name, step.scramble(value))).collect(),
         Filter => left().filter(|row| step.keeps(row)).collect(),
         FilterMap => left().filter_map(|row| step.expand(row).pop()).collect(),
@@ -43,7 +46,7 @@ fn compute_rows(step: Step, earlier: &[Table]) -> Vec<Row> {
         Take if step.is_ordered => left().take(step.count()).collect(),
         Take => sorted(left(), |row| *row).take(step.count()).collect(),
         Union => left().chain(earlier[step.right].rows.clone()).collect(),
-        Repartition | PartitionByKey => left().collect(),
+        Repartition | PartitionByKey | Sample | Shared => left().collect(),
         Distinct => Vec::from_iter(BTreeSet::from_iter(left().map(|(name, value)| (name, value % 3)))),
         Sort => sorted(left(), |row| *row).collect(),
         SortBy => sorted(left(), |row| Reverse(step.sort_key(row))).collect(),
@@ -51,13 +54,31 @@ fn compute_rows(step: Step, earlier: &[Table]) -> Vec<Row> {
         TopK => sorted(left(), |row| Reverse(*row)).take(step.count()).collect(),
         TopKBy => sorted(left(), |row| step.sort_key(row)).take(step.count()).collect(),
         TopKByKey => sorted(left(), |row| Reverse(step.sort_key(row))).take(step.count()).collect(),
-        ReduceByKey | GroupByKey | MapGroups => {
-            let mut groups = BTreeMap::<Name, Vec<u64>>::new();
-            left().for_each(|(name, value)| groups.entry(name).or_default().push(value));
-            groups.into_iter().map(|(name, values)| (name, step.combine_all(values))).collect()
+        FindFirst if step.is_ordered => Vec::from_iter(left().find(|row| !step.keeps(row))),
+        FindFirst => Vec::from_iter(left().filter(|row| !step.keeps(row)).min()),
+        ZipWithIndex if step.is_ordered => left().map(|row| row.0).zip(0..).collect(),
+        ZipWithIndex => left().map(|_| Name::default()).zip(0..).collect(),
+        ReduceByKey | GroupByKey | MapGroups | FoldByKey => {
+            groups(left()).map(|(name, values)| (name, step.combine_all(values))).collect()
         }
+        GroupSorted => groups(sorted(left(), |row| if step.is_ordered { row.1 % 5 } else { row.1 }))
+            .map(|(name, values)| (name, step.digest(values)))
+            .collect(),
+        Cogroup => {
+            let lefts = Vec::from_iter(groups(left()).map(|(name, values)| (name, step.combine_all(values))));
+            let sums = groups(right()).map(|(name, values)| (name, values.into_iter().fold(0, u64::wrapping_add)));
+            join(Step { operator: FullJoin, ..step }, &lefts, &Vec::from_iter(sums))
+        }
+        SemiJoin => left().filter(|row| right().any(|other| other.0 == row.0)).collect(),
+        AntiJoin => left().filter(|row| right().all(|other| other.0 != row.0)).collect(),
         Join | LeftJoin | RightJoin | FullJoin => join(step, &earlier[step.left].rows, &earlier[step.right].rows),
     }
+}
+
+fn groups(rows: impl Iterator<Item = Row>) -> impl Iterator<Item = (Name, Vec<u64>)> {
+    let mut groups = BTreeMap::<Name, Vec<u64>>::new();
+    rows.for_each(|(name, value)| groups.entry(name).or_default().push(value));
+    groups.into_iter()
 }
 
 fn sorted<K: Ord>(rows: impl Iterator<Item = Row>, key: impl Fn(&Row) -> K) -> impl Iterator<Item = Row> {

@@ -36,7 +36,8 @@ operators! {
     SOURCES: Empty, Values, Uniform, Skewed;
     OPERATORS: Map, TryMap, MapValues, Filter, FilterMap, FlatMap, FlatMapSet, TryFlatMap, MapPartitions, Fold, Reduce,
         Count, Take, Union, Repartition, Distinct, Sort, SortBy, SortByKey, TopK, TopKBy, TopKByKey, ReduceByKey,
-        GroupByKey, MapGroups, Join, LeftJoin, RightJoin, FullJoin;
+        GroupByKey, MapGroups, Join, LeftJoin, RightJoin, FullJoin, FindFirst, MapAsync, Sample, Shared, ZipWithIndex,
+        FoldByKey, GroupSorted, Cogroup, SemiJoin, AntiJoin;
     FOR_CACHING: PartitionByKey;
 }
 
@@ -97,6 +98,11 @@ impl Step {
     /// On ordered rows it has ties, which reveal an unstable sort.
     pub(super) fn sort_key(self, (name, value): &Row) -> Row {
         (*name, if self.is_ordered { 0 } else { *value })
+    }
+
+    /// A function of the values and their order.
+    pub(super) fn digest(self, values: impl IntoIterator<Item = u64>) -> u64 {
+        values.into_iter().fold(0, |digest, value| self.scramble(digest ^ value))
     }
 
     pub(super) fn pair(self, left: impl Into<Option<u64>>, right: impl Into<Option<u64>>) -> u64 {

@@ -118,7 +118,8 @@ impl Selection {
                 continue;
             }
             // The table of a write may lie outside the part, so a repeat must look into its log.
-            if let (Some(_), Some((SystemRecord::JobTombstone, job))) = (&self.only, SystemRecord::of_key(&record.key)) {
+            if let (Some(_), Some((SystemRecord::JobTombstone, job))) = (&self.only, SystemRecord::of_key(&record.key))
+            {
                 record.key = RegisterKey::Object(SystemRecord::Job.name(job)?);
             }
             let step = match (RecordClass::of(&record.key), record.name_value()?) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use shoal_ports::Program;
-use shoal_programs::LocalPrograms;
+use shoal_programs::{ClaimedGpus, LocalPrograms};
 use shoal_tasks::worker::{Channel, Link, PID_VARIABLE, Setup, Side, VERSION};
 use shoal_types::{Error, Executable, JobId, ProgramLimits, Result};
 use tokio::runtime::Handle;
@@ -35,6 +35,7 @@ pub(crate) struct WorkerSpec<'a> {
     pub(crate) executable: Executable,
     pub(crate) file: Arc<ExecutableFile>,
     pub(crate) setup: Setup,
+    pub(crate) gpus: ClaimedGpus,
     pub(crate) memory_bytes_max: u64,
     pub(crate) callbacks: Callbacks,
     /// Kills all workers of the peer.
@@ -67,7 +68,7 @@ impl WorkerSpec<'_> {
     }
 
     fn spawn(&self) -> Result<(Worker, oneshot::Receiver<Channel>)> {
-        let process = self.programs.start_resident(self.program())?;
+        let process = self.programs.start_resident(self.program(), &self.gpus)?;
         let connect = || Link::start(Side::Peer, process.socket().try_clone()?, process.socket().try_clone()?);
         let (link, incoming) = connect().map_err(|error| {
             Error::invalid(format!("cannot connect to a worker: {error}"), "raise the limits on open files and threads")

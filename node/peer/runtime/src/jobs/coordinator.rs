@@ -104,6 +104,8 @@ pub(crate) enum CoordinatorMsg {
     Heard(FollowerId, FollowerReply),
     /// The answer is stored, or could not be.
     Stored(Result<StoredAnswer>),
+    /// The statement that follows the last stage has failed.
+    StatementFailed(Error),
     /// A state of the job is recorded, or could not be.
     Recorded {
         written: Result<RecordWriteOutcome>,
@@ -382,6 +384,7 @@ impl CoordinatorState {
             CoordinatorMsg::Ended { output, peer, outcome } => return self.task_ended(output, peer, outcome),
             CoordinatorMsg::Heard(follower, reply) => return self.heard(follower, reply),
             CoordinatorMsg::Stored(stored) => return self.delivered(stored.map(Some)),
+            CoordinatorMsg::StatementFailed(error) => return self.statement_failed(error),
             CoordinatorMsg::Tick => return self.tick(),
             CoordinatorMsg::Cancel => return self.interrupt(Error::Cancelled),
             CoordinatorMsg::KeyEnded(why) => return self.interrupt(why),

@@ -189,6 +189,7 @@ impl JobRecord {
             scanned_local_bytes: 0,
             scanned_remote_bytes: 0,
             fetched_bytes: 0,
+            counters: Default::default(),
             events: Vec::new(),
         };
         JobDetails {

@@ -98,11 +98,14 @@ impl Tables {
     fn look_up(&self, table: String) -> BoxFuture<'static, Result<Vec<TableFile>>> {
         let (caller, reach) = (self.caller(), self.planned.reach.clone());
         if is_remote_url(&table) {
-            let remote = self.remote.clone();
+            let (remote, jobs) = (self.remote.clone(), self.jobs.clone());
             return async move {
                 caller.check_read(&table)?;
                 reach.check(&table)?;
-                remote.resolve(&table).await
+                match jobs.capabilities.has_engine() {
+                    true => remote.resolve(&table).await,
+                    false => jobs.resolve_through_engine(table).await,
+                }
             }
             .boxed();
         }

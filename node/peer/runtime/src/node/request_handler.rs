@@ -171,8 +171,8 @@ impl Services {
                 self.note_disk_report(from, failure.as_deref());
                 Ok(Response::Done)
             }
-            Request::QuerySource { owner, sql, options } => {
-                self.jobs.clone().serve_query_source(owner, sql, options).boxed().await
+            Request::QuerySource { owner, source, options } => {
+                self.jobs.clone().serve_query_source(owner, source, options).boxed().await
             }
             Request::ActorJob { caller, source, title, options } => {
                 self.jobs.clone().serve_actor_job(caller, source, title, options).boxed().await
@@ -243,6 +243,7 @@ impl Services {
                 self.jobs.exchange.serve_outputs(from, parts.into_iter(), read_end(flow).await?).boxed().await
             }
             FlowHeader::NamedActor => self.named_actors.serve_named_actor(flow).boxed().await,
+            FlowHeader::Engine => self.jobs.serve_engine_request(flow).boxed().await,
             FlowHeader::Value => self.jobs.serve_value(flow).boxed().await,
             FlowHeader::Admin(request) => self.serve_admin_request(from, request, read_end(flow).await?).boxed().await,
             FlowHeader::Echo { padding } => {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use shoal_cluster::common::cluster_map::ClusterMap;
 use shoal_cluster::common::sites::Sites;
+use shoal_messages::Capability;
 use shoal_types::{ChunkId, Layout, Member, MeshId, PeerId};
 
 use super::RemoteBlocks;
@@ -63,6 +64,11 @@ impl RemoteBlocks {
 
     /// The peers to ask for a block, in order. `may_reach` says whether this one can read it from the store.
     pub(crate) fn peers_to_ask_for(&self, block: ChunkId, may_reach: bool) -> Vec<PeerId> {
+        if !self.capabilities.has_engine() {
+            let engines = Some(self.capabilities.peers_with(&Capability::engine())).filter(|peers| !peers.is_empty());
+            let owners = |engines| weighted_by_slots(&engines).owners_where(block, OWNERS_ASKED_MAX, |_| true).to_vec();
+            return engines.map(owners).unwrap_or_default();
+        }
         let is_wanted = |peer| self.is_live(peer) && (may_reach || peer != self.me);
         let near = self.slot_owners().near;
         // Guests may lack the permission too, so a peer without it also asks members.

@@ -102,6 +102,10 @@ fn pack_file(mut file: File, path: &Path, functions: Option<u64>) -> Result<Pack
 
 /// Compresses each piece by itself, on all cores.
 fn compress(content: &[u8]) -> Result<Vec<Bytes>> {
+    // Without optimization, compressing takes longer than sending.
+    if cfg!(debug_assertions) {
+        return Ok(content.chunks(Executable::PIECE_BYTES).map(literal_block).collect());
+    }
     let share_bytes = content.len().div_ceil(super::cores()).next_multiple_of(Executable::PIECE_BYTES);
     let compress_share = |share: &[u8]| -> Vec<Bytes> {
         let blocks = share.chunks(Executable::PIECE_BYTES).map(lz4_flex::block::compress);
@@ -112,6 +116,15 @@ fn compress(content: &[u8]) -> Result<Vec<Bytes>> {
         let shares: std::thread::Result<Vec<_>> = threads.into_iter().map(|thread| thread.join()).collect();
         shares.map(|shares| shares.concat()).map_err(|_| Error::bug("compressing an executable panicked"))
     })
+}
+
+/// An LZ4 block that holds its content as one run of literals.
+fn literal_block(content: &[u8]) -> Bytes {
+    let length = match content.len().checked_sub(15) {
+        None => vec![(content.len() as u8) << 4],
+        Some(more) => [vec![0xf0], vec![0xff; more / 255], vec![(more % 255) as u8]].concat(),
+    };
+    [&length, content].concat().into()
 }
 
 fn unreadable(path: &Path, error: &io::Error) -> Error {

@@ -89,7 +89,8 @@ async fn a_job_that_fails_says_why_and_leaves_its_folder_as_it_was() -> Result<(
         (mesh.submit(ITEMS, 1).store_csv("out/"), "something in 'out/' already"),
         (mesh.submit(ITEMS, 1).store_in("other/").overwrite_lines("out/"), "stored twice"),
         (mesh.submit(SQUARE, [1]).overwrite_csv("out/"), "only a pipeline"),
-        (mesh.submit(SQL, "SELECT 1".to_owned()).overwrite("out/"), "has the query engine"),
+        (mesh.submit(SQL, "SELECT 1".to_owned()).overwrite("out/"), "need the query engine"),
+        (mesh.submit(CSV, "s3://logs/a.csv".to_owned()).overwrite("out/"), "need the query engine"),
     ] {
         let error = finish(submission).await.unwrap_err().to_string();
         assert!(error.contains(wanted), "{error}");

@@ -50,6 +50,8 @@ fn numbers(from: &Sources, case: String) -> Result<Dataset<u64>, ParseIntError> 
         "hash tables" => {
             from.values(table().into_keys()).union(from.range(0..1).flat_map(move |_| table().into_values()))
         }
+        "no files" => from.allow_empty().csv("absent/"),
+        "sample" => from.range(0..100_000).sample(0.1, 7).count().map(|count| count.abs_diff(10_000) / 400),
         "endless" => from.range(5..u64::MAX).take(2),
         count => from.range(0..count.parse()?).count(),
     })
@@ -92,6 +94,8 @@ async fn a_faulty_pipeline_fails_with_its_cause_and_the_peer_runs_the_next() {
         ("0", vec![0]),
         ("long", vec![990, 991]),
         ("endless", vec![5, 6]),
+        ("no files", vec![]),
+        ("sample", vec![0]),
         ("hash tables", (0..50).chain(0..50).collect()),
     ] {
         assert_eq!(mesh.run(NUMBERS, case.to_owned()).await.unwrap(), expected, "{case}");

@@ -24,9 +24,10 @@ use crate::cancellation::CancelOnDrop;
 use crate::chunk::LINE_BYTES_MAX;
 use crate::encoding::decode;
 use crate::fragment::{Content, Fragment, Piece, Sink, Step, TaskScope, answer_header};
+use crate::offer::run_with_gpus;
 use crate::output::Output;
 use crate::pipeline::files::is_compressed;
-use crate::pipeline::step::{Action, PipelineInput, PipelineStep};
+use crate::pipeline::step::{PipelineInput, PipelineStep};
 use crate::run::{FrameStore, Run, RunReader};
 use crate::task::TaskIdentity;
 
@@ -63,15 +64,20 @@ pub(super) async fn run(
     io: Arc<dyn TaskIo>,
 ) -> Result<TaskReport> {
     let id = spec.output;
-    let assignment = Assignment::decode(&fragment, id.task.partition)?;
+    let mut assignment = Assignment::decode(&fragment, id.task.partition)?;
     let builds = &assignment.fragment.scope.builds;
     shared.config.tasks.build.check_admitted(builds, shared.config.peer)?;
     let store = shared.outputs.store_of(id.task.job, shared.new_store())?;
     if let Some(shipment) = builds.shipment().cloned()
         && let Some(workers) = shared.workers.get().cloned()
-        && assignment.calls_user_code()
+        && assignment.fragment.step.calls_user_code()
     {
         return workers.run(shipment, ShippedAttempt { shared, spec, assignment, store, io }).await;
+    }
+    let milli_gpus = io.terms().needs.milli_gpus;
+    if milli_gpus > 0 && assignment.fragment.step.has_needs() {
+        let share = shared.resources().claim(milli_gpus, &shared.config.clock).await;
+        assignment.fragment.scope.gpus = Some(Arc::new(share));
     }
     let (buckets, report) = execute(&shared, spec, assignment, store.clone(), io).await?;
     shared.outputs.keep(id, buckets, &store)?;
@@ -141,13 +147,6 @@ impl Assignment {
         };
         Ok(Self { fragment: Fragment { parts: 0, ..fragment }, part, arguments })
     }
-
-    fn calls_user_code(&self) -> bool {
-        !matches!(
-            self.fragment.step,
-            Step::Concatenate | Step::Publish(_) | Step::Pipeline(PipelineStep { action: Action::Commit, .. })
-        )
-    }
 }
 
 impl Shared {
@@ -168,8 +167,8 @@ impl Shared {
         let (done, result) = oneshot::channel();
         // A user's type may also panic when it is compared, serialized or dropped.
         let call = move || call_user(&name, &"on one of its values", || Ok(run()))?;
-        let builds = scope.builds.clone();
-        let work = cancel.watch(scope.depth, move || run_under(builds, call));
+        let (builds, gpus) = (scope.builds.clone(), scope.gpus.clone());
+        let work = cancel.watch(scope.depth, move || run_with_gpus(gpus, || run_under(builds, call)));
         // The result of a cancelled task has no receiver.
         self.config.threads.start(Box::new(move || drop(done.send(work())))).await?;
         result.await.map_err(|_| Error::Cancelled)?
@@ -213,7 +212,14 @@ impl Attempt {
 
     /// One bucket of each output of some input stages, in the order of the stages and of their partitions.
     async fn fetch_inputs(&mut self, inputs: Range<usize>, bucket: u32, scratch: &FrameStore) -> Result<Vec<Run>> {
-        let pins = self.spec.inputs.get(inputs).ok_or_else(|| Error::bug("a task lacks an input"))?.concat();
+        self.fetch_pins(self.pins(inputs)?, bucket, scratch).await
+    }
+
+    fn pins(&self, inputs: Range<usize>) -> Result<Vec<InputPin>> {
+        Ok(self.spec.inputs.get(inputs).ok_or_else(|| Error::bug("a task lacks an input"))?.concat())
+    }
+
+    async fn fetch_pins(&mut self, pins: Vec<InputPin>, bucket: u32, scratch: &FrameStore) -> Result<Vec<Run>> {
         let (mut runs, mut by_holder) = (BTreeMap::new(), BTreeMap::<PeerId, Vec<OutputId>>::new());
         for pin in &pins {
             if self.io.is_local(pin) {

@@ -75,6 +75,10 @@ impl Outputs {
         run.cloned().ok_or(Error::OutputLost { output, holder })
     }
 
+    pub(super) fn remove(&self, output: OutputId) {
+        self.0.lock().jobs.get_mut(&output.task.job).and_then(|job| job.buckets.remove(&output));
+    }
+
     pub(super) fn forget(&self, job: JobId) {
         self.0.lock().jobs.remove(&job);
     }

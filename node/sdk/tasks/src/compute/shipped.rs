@@ -7,12 +7,15 @@ use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use shoal_ports::{FrameStream, TaskIo};
 use shoal_runtime::HeldChunks;
-use shoal_types::{Error, JobId, OutputId, PeerId, Result, Shipment, TaskReport, TaskSpec};
+use shoal_types::{
+    Error, JobId, OutputId, PeerId, ProgramNeeds, ProgramReport, Result, Shipment, TaskReport, TaskSpec,
+};
 
 use super::attempt::{Assignment, execute};
 use super::{Finished, Shared};
 use crate::fragment::Fragment;
 use crate::handles::Lease;
+use crate::offer::GpuShare;
 use crate::run::{FrameStore, Run};
 use crate::worker::{Call, Channel, TaskCallback};
 
@@ -44,6 +47,15 @@ impl ShippedAttempt {
         &self.assignment.fragment.task.name
     }
 
+    /// What the task needs of its worker.
+    pub fn needs(&self) -> ProgramNeeds {
+        if self.assignment.fragment.step.has_needs() { self.io.terms().needs.clone() } else { ProgramNeeds::default() }
+    }
+
+    pub fn io(&self) -> &Arc<dyn TaskIo> {
+        &self.io
+    }
+
     /// Sends the task to a worker, and keeps the output once all of it has arrived. It may be repeated after a failure.
     pub async fn run_on(&self, channel: &Channel) -> Result<TaskReport> {
         let Assignment { fragment, part, arguments } = &self.assignment;
@@ -51,7 +63,9 @@ impl ShippedAttempt {
         for message in [fragment.encode(&[])?, part.clone(), arguments.clone()] {
             channel.send(message).await?;
         }
-        let (report, count): (TaskReport, usize) = channel.receive_value().await?;
+        channel.send_value(&self.needs().milli_gpus).await?;
+        let (report, counts, count): (TaskReport, ProgramReport, usize) = channel.receive_value().await?;
+        self.io.report_programs(ProgramReport::PIPELINE, counts);
         if count > self.spec.buckets.max(1) as usize {
             return Err(Error::BadFrame { what: format!("a worker announced {count} buckets") });
         }
@@ -69,9 +83,13 @@ impl ShippedAttempt {
     pub async fn answer(&self, request: TaskCallback, channel: &Arc<Channel>) -> Result<()> {
         match request {
             TaskCallback::ReadChunk { chunk, range } => {
-                let (bytes, is_local) = self.io.read_chunk(chunk, range).await?;
-                channel.send_value(&is_local).await?;
-                channel.send(bytes).await
+                send_read(self.io.read_chunk(chunk, range).await?, channel).await
+            }
+            TaskCallback::ReadRemote { file, range } => {
+                send_read(self.io.read_remote(&file, range).await?, channel).await
+            }
+            TaskCallback::PublishOne { folder, name, manifest } => {
+                channel.send_value(&self.io.publish_one(self.job(), folder, name, *manifest).await?).await
             }
             TaskCallback::Fetch { holder, outputs, bucket } => {
                 channel.send_all(self.fetch(holder, outputs, bucket).await?).await
@@ -104,6 +122,11 @@ impl ShippedAttempt {
     }
 }
 
+async fn send_read((bytes, is_local): (Bytes, bool), channel: &Channel) -> Result<()> {
+    channel.send_value(&is_local).await?;
+    channel.send(bytes).await
+}
+
 /// Reads the rest of a [`Call::Task`] in a worker, and runs the task.
 pub(crate) async fn run_received_task(
     shared: &Arc<Shared>,
@@ -111,14 +134,20 @@ pub(crate) async fn run_received_task(
     io: Arc<dyn TaskIo>,
     channel: &Channel,
 ) -> Result<Finished> {
-    let (fragment, _) = Fragment::decode(&channel.receive().await?, 0)?;
+    let (mut fragment, _) = Fragment::decode(&channel.receive().await?, 0)?;
     let part = channel.receive().await?;
     let arguments = channel.receive().await?;
+    fragment.scope.gpus = Some(Arc::new(GpuShare::of_worker(channel.receive_value().await?)));
     execute(shared, spec, Assignment { fragment, part, arguments }, shared.new_store(), io).await
 }
 
-pub(crate) async fn send_output(shared: &Shared, (buckets, report): Finished, channel: &Channel) -> Result<()> {
-    channel.send_value(&(report, buckets.len())).await?;
+pub(crate) async fn send_output(
+    shared: &Shared,
+    (buckets, report): Finished,
+    counts: ProgramReport,
+    channel: &Channel,
+) -> Result<()> {
+    channel.send_value(&(report, counts, buckets.len())).await?;
     for bucket in buckets {
         channel.send_all(bucket.into_frames(shared.config.spawner.clone())).await?;
     }

@@ -10,7 +10,7 @@ use serde::ser::{self, Error, Serialize, Serializer};
 use super::round_trip::note_variant;
 
 /// Serializes a value with its hash tables sorted, at any depth.
-pub(super) struct Canonical<'a, T: ?Sized>(pub(super) &'a T);
+pub(crate) struct Canonical<'a, T: ?Sized>(pub(crate) &'a T);
 
 impl<T: Serialize + ?Sized> Serialize for Canonical<'_, T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

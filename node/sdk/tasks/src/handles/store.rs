@@ -53,6 +53,10 @@ impl TaskThreads for ThreadsWithStore {
     fn block_on(&self, work: BoxFuture<'static, ()>) {
         self.0.threads.block_on(work);
     }
+
+    fn enter_runtime(&self, poll: &mut dyn FnMut()) {
+        self.0.threads.enter_runtime(poll);
+    }
 }
 
 impl HandleStore {

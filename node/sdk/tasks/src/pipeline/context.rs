@@ -2,12 +2,14 @@
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use shoal_ports::TaskIo;
-use shoal_types::{ChunkId, Error, Result, TaskId};
+use shoal_types::{ChunkId, Error, RemoteFile, Result, TaskId};
 
+use super::diverted::Diverted;
 use crate::blocking::wait_for;
 use crate::body::call_user;
 use crate::cancellation::{check_cancelled, is_cancelled};
@@ -42,6 +44,9 @@ pub(crate) struct TaskContext {
 #[derive(Default)]
 pub(crate) struct TaskState {
     place: Place,
+    /// The file that the source is reading.
+    pub(crate) file: RefCell<Option<String>>,
+    pub(crate) diverted: RefCell<Diverted>,
     failure: OnceCell<Error>,
     pub(crate) scanned_local_bytes: Cell<u64>,
     pub(crate) scanned_remote_bytes: Cell<u64>,
@@ -59,7 +64,16 @@ impl TaskContext {
 
     pub(crate) fn read_chunk(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> Result<Bytes> {
         let io = self.io.clone();
-        let (bytes, is_local) = self.wait(async move { io.read_chunk(chunk, range).await })?;
+        self.scan(async move { io.read_chunk(chunk, range).await })
+    }
+
+    pub(crate) fn read_remote(&self, file: &RemoteFile, range: Range<u64>) -> Result<Bytes> {
+        let (io, file) = (self.io.clone(), file.clone());
+        self.scan(async move { io.read_remote(&file, range).await })
+    }
+
+    fn scan(&self, read: impl Future<Output = Result<(Bytes, bool)>> + Send + 'static) -> Result<Bytes> {
+        let (bytes, is_local) = self.wait(read)?;
         let scanned = if is_local { &self.state.scanned_local_bytes } else { &self.state.scanned_remote_bytes };
         scanned.update(|sum| sum + bytes.len() as u64);
         Ok(bytes)

@@ -1,5 +1,6 @@
 //! The typed description of a distributed collection. Its public methods are in `operators`.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use shoal_types::Result;
 
 use super::context::TaskContext;
-use super::graph::{Origin, Partitioning, Stage};
+use super::graph::{Origin, Partitioning, Stage, StageRole};
 use super::rows::Rows;
 use crate::compute::Finished;
 
@@ -26,7 +27,8 @@ const BRANCHES_MAX: usize = 900;
 /// must be deterministic, since lost or slow work runs again. The results, their order and the grouping of every
 /// reduction then depend on the input alone, and not on the peers, their memory or their failures.
 ///
-/// Cloning is cheap. Clones share the shuffles before them, and each repeats the operators after the last shuffle.
+/// Cloning is cheap. Clones share the shuffles before them, and each repeats the operators after the last shuffle,
+/// unless [`Dataset::shared`] comes first.
 #[must_use = "a dataset does nothing unless the pipeline returns it, or one that is derived from it"]
 pub struct Dataset<T> {
     /// There are several after a union.
@@ -45,6 +47,8 @@ struct Branch<T> {
     depth: usize,
     /// Whether every operator leaves the keys of pairs as they are.
     keeps_keys: bool,
+    /// The folders to which its operators divert bad records.
+    diverts_to: BTreeSet<String>,
     open: Arc<Open<T>>,
 }
 
@@ -71,7 +75,16 @@ impl<T: 'static> Dataset<T> {
     /// A dataset that reads whichever part it is given, so that the tasks of a later stage can open it too.
     pub(super) fn of_parts(title: &str, origin: Origin<Arc<Stage>>, open: Arc<Open<T>>) -> Self {
         let depth = deeper(origin.inputs().map(|stage| stage.depth).max().unwrap_or(0));
-        Self { branches: vec![Branch { origin: Arc::new(origin), title: title.into(), depth, keeps_keys: true, open }] }
+        Self {
+            branches: vec![Branch {
+                origin: Arc::new(origin),
+                title: title.into(),
+                depth,
+                keeps_keys: true,
+                diverts_to: BTreeSet::new(),
+                open,
+            }],
+        }
     }
 
     /// A dataset whose tasks each read one bucket of the given stages.
@@ -105,12 +118,23 @@ impl<T: 'static> Dataset<T> {
         apply: Operator<T, F, U>,
     ) -> Dataset<U> {
         let function = Arc::new(function);
-        let extend = |Branch { origin, title: before, depth, keeps_keys, open }: Branch<T>| {
+        let extend = |Branch { origin, title: before, depth, keeps_keys, diverts_to, open }: Branch<T>| {
             let function = function.clone();
             let open: Arc<Open<U>> = Arc::new(move |task, part| Ok(apply(open(task, part)?, function.clone(), task)));
-            Branch { origin, title: format!("{before}, {title}"), depth: deeper(depth), keeps_keys, open }
+            Branch { origin, title: format!("{before}, {title}"), depth: deeper(depth), keeps_keys, diverts_to, open }
         };
         Dataset { branches: self.branches.into_iter().map(extend).collect() }
+    }
+
+    /// Declares that an operator writes bad records to a folder.
+    pub(super) fn diverting_to(mut self, folder: Option<&String>) -> Self {
+        self.branches.iter_mut().for_each(|branch| branch.diverts_to.extend(folder.cloned()));
+        self
+    }
+
+    /// Takes a union apart.
+    pub(super) fn into_branches(self) -> impl Iterator<Item = Self> {
+        self.branches.into_iter().map(|branch| Self { branches: vec![branch] })
     }
 
     pub(super) fn first_branch(&self) -> Arc<Open<T>> {
@@ -123,7 +147,7 @@ impl<T: 'static> Dataset<T> {
         write: impl Fn(Rows<T>, &Rc<TaskContext>) -> Result<Finished> + Send + Sync + 'static,
     ) -> Vec<Stage> {
         let write = Arc::new(write);
-        let end = |Branch { origin, title, depth, keeps_keys, open }: Branch<T>| {
+        let end = |Branch { origin, title, depth, keeps_keys, diverts_to, open }: Branch<T>| {
             let write = write.clone();
             Stage {
                 origin,
@@ -131,6 +155,8 @@ impl<T: 'static> Dataset<T> {
                 depth,
                 keeps_keys,
                 splitters: None,
+                diverts_to,
+                role: StageRole::Complete,
                 run: Box::new(move |task| write(open(task, &task.part)?, task)),
             }
         };
@@ -145,11 +171,12 @@ fn deeper(depth: usize) -> usize {
 
 impl<T> Clone for Dataset<T> {
     fn clone(&self) -> Self {
-        let copy = |Branch { origin, title, depth, keeps_keys, open }: &Branch<T>| Branch {
+        let copy = |Branch { origin, title, depth, keeps_keys, diverts_to, open }: &Branch<T>| Branch {
             origin: origin.clone(),
             title: title.clone(),
             depth: *depth,
             keeps_keys: *keeps_keys,
+            diverts_to: diverts_to.clone(),
             open: open.clone(),
         };
         Self { branches: self.branches.iter().map(copy).collect() }

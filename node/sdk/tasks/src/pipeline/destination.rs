@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
+use shoal_columns::{BlockWriter, Column};
 use shoal_types::Result;
 
 use super::cached::CacheSink;
@@ -10,6 +11,7 @@ use super::context::TaskContext;
 use super::file_sink::FileSink;
 use super::rows::Rows;
 use super::shuffle::Buckets;
+use super::table_sink::TableSink;
 use crate::Value;
 use crate::compute::Finished;
 use crate::output::Output;
@@ -20,14 +22,21 @@ pub(crate) enum Destination {
     Answer,
     Files(FileSink),
     Cache(CacheSink),
+    Table(TableSink),
 }
 
 impl Destination {
+    /// The columns of a table with these rows; `None` for another destination.
+    pub(crate) fn columns<T: Value>(&self) -> Result<Option<Column>> {
+        matches!(self, Self::Table(_)).then(|| Ok(BlockWriter::new::<T>()?.columns())).transpose()
+    }
+
     /// Takes the rows of one partition. The task's output is these rows, or receipts for what it has stored.
     pub(crate) fn write<T: Value>(&self, rows: Rows<T>, task: &Rc<TaskContext>) -> Result<Finished> {
         match self {
             Self::Answer => Buckets::write_all(task, rows),
             Self::Files(sink) => with_output(task, |receipts| sink.write(rows, task, receipts)),
+            Self::Table(_) => with_output(task, |receipts| TableSink::staging(task.id.job).write(rows, task, receipts)),
             Self::Cache(sink) => with_output(task, |receipts| sink.write(rows, task, receipts)),
         }
     }
@@ -37,6 +46,7 @@ impl Destination {
         match self {
             Self::Answer => concatenate(outputs, task),
             Self::Files(sink) => with_output(task, |answer| sink.commit(outputs, task, answer)),
+            Self::Table(_) => with_output(task, |answer| TableSink::staging(task.id.job).commit(outputs, task, answer)),
             Self::Cache(sink) => with_output(task, |answer| sink.commit(outputs, task, answer)),
         }
     }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use shoal_ports::TableFile;
 use shoal_types::{Error, Manifest, ProgramOutput, Result};
 
-use self::encoder::{RowEncoder, TextFormat};
+use self::encoder::{RowEncoder, RowFormat};
 use super::context::TaskContext;
 use crate::encoding::{decode, encode};
 use crate::output::Output;
@@ -32,14 +32,18 @@ const JOINED_BYTES_TARGET: usize = 16 << 20;
 pub(crate) struct FileSink {
     output: ProgramOutput,
     /// `None` if each row is the name and the content of a file.
-    format: Option<TextFormat>,
+    format: Option<RowFormat>,
 }
+
+type NamedObject = (String, Manifest);
 
 /// What a task tells the last one.
 #[derive(Serialize, Deserialize)]
 enum Receipt {
     Stored(String, Manifest),
     Small(SmallPart),
+    /// The number of rows that it has staged for a table.
+    Rows(u64),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -51,7 +55,13 @@ struct SmallPart {
 
 impl FileSink {
     pub(crate) fn json(output: ProgramOutput) -> Self {
-        Self { output, format: Some(TextFormat::Json) }
+        Self { output, format: Some(RowFormat::Json) }
+    }
+
+    /// Stages typed blocks. Its job's answer is the number of rows.
+    pub(crate) fn columns(folder: String) -> Self {
+        let output = ProgramOutput { folder, overwrites: true, ending: shoal_columns::FORMAT.into() };
+        Self { output, format: Some(RowFormat::Columns) }
     }
 
     pub(crate) fn write<T: Value>(&self, rows: Rows<T>, task: &Rc<TaskContext>, receipts: &mut Output) -> Result<()> {
@@ -66,23 +76,30 @@ impl FileSink {
         };
         let mut encoder = RowEncoder::new::<T>(format)?;
         let mut large: Option<RunWriter> = None;
+        let mut count = 0;
         for row in rows {
             encoder.encode(&row, &mut text)?;
+            count += 1;
             if text.len() >= PART_BYTES_MIN {
                 large.get_or_insert_with(|| RunWriter::new(&task.scratch)).write(&text)?;
                 text.clear();
             }
         }
         task.check()?;
+        if let RowEncoder::Columns(writer) = &mut encoder {
+            writer.flush(&mut text)?;
+            receipts.push(&Receipt::Rows(count))?;
+        }
         let name = format!("part-{:05}.{}", task.output_index, self.output.ending);
-        let part = SmallPart { name, header: encoder.header(), rows: text.into() };
+        let part = SmallPart { name, header: encoder.header()?, rows: text.into() };
         receipts.push(&self.finish_part(part, large, task)?)
     }
 
     pub(crate) fn commit(&self, receipts: Vec<Run>, task: &Rc<TaskContext>, answer: &mut Output) -> Result<()> {
-        let objects = self.join_parts(receipts, task)?;
+        let (objects, staged_rows) = self.join_parts(receipts, task)?;
+        staged_rows.iter().try_for_each(|rows| answer.push(rows))?;
         let mut names = BTreeSet::new();
-        for (name, _) in &objects {
+        for (name, _) in objects.iter().filter(|_| staged_rows.is_none()) {
             if !names.insert(name) {
                 return Err(Error::invalid(format!("two rows name the file '{name}'"), "give each file its own name"));
             }
@@ -114,9 +131,9 @@ impl FileSink {
         Ok(Receipt::Stored(part.name, manifest))
     }
 
-    /// Stores the small parts, and returns all objects in the order of their rows.
-    fn join_parts(&self, receipts: Vec<Run>, task: &TaskContext) -> Result<Vec<(String, Manifest)>> {
-        let mut objects = Vec::new();
+    /// Stores the small parts, and returns all objects in the order of their rows, and the number of staged rows.
+    fn join_parts(&self, receipts: Vec<Run>, task: &TaskContext) -> Result<(Vec<NamedObject>, Option<u64>)> {
+        let (mut objects, mut staged_rows) = (Vec::new(), None);
         let mut waiting: Vec<SmallPart> = Vec::new();
         let mut waiting_bytes = 0;
         let mut first_empty = None;
@@ -124,6 +141,7 @@ impl FileSink {
         while let Some(receipt) = reader.next(decode::<Receipt>)? {
             let ends_file = match &receipt {
                 Receipt::Stored(..) => true,
+                Receipt::Rows(_) => false,
                 Receipt::Small(part) => {
                     !part.rows.is_empty() && waiting.last().is_some_and(|it| it.header != part.header)
                 }
@@ -133,6 +151,7 @@ impl FileSink {
                 waiting_bytes = 0;
             }
             match receipt {
+                Receipt::Rows(rows) => *staged_rows.get_or_insert(0) += rows,
                 Receipt::Stored(name, manifest) => objects.push((name, manifest)),
                 Receipt::Small(part) if part.rows.is_empty() => first_empty = first_empty.or(Some(part)),
                 Receipt::Small(part) => {
@@ -146,10 +165,10 @@ impl FileSink {
             waiting.extend(first_empty);
         }
         objects.extend(self.store_joined(waiting, task)?);
-        Ok(objects)
+        Ok((objects, staged_rows))
     }
 
-    fn store_joined(&self, parts: Vec<SmallPart>, task: &TaskContext) -> Result<Option<(String, Manifest)>> {
+    fn store_joined(&self, parts: Vec<SmallPart>, task: &TaskContext) -> Result<Option<NamedObject>> {
         let Some(first) = parts.first() else { return Ok(None) };
         let mut rows = Run::default();
         parts.iter().rev().for_each(|part| rows.prepend(part.rows.clone()));

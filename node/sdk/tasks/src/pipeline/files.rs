@@ -24,18 +24,19 @@ use std::rc::Rc;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Result, wire};
+use shoal_types::{Error, Result, wire};
 
 pub(crate) use self::compression::{decompress_whole, is_compressed};
-pub(super) use self::csv::{CsvRows, QUERY_NULL};
+use self::csv::CsvRows;
 pub use self::input_file::InputFile;
-use self::input_file::ReadChunk;
+use self::input_file::{FileChunks, ReadChunk};
 use self::json::JsonRows;
 use self::lines::Lines;
 pub use self::options::{CsvOptions, TextOptions};
-use self::splits::Split;
-pub(super) use self::splits::plan_files;
+use self::splits::{Split, plan_files};
+use self::text::Divert;
 use super::context::TaskContext;
+use super::diverted::BadRecord;
 use super::source::{PlanContext, SourcePart, SourceSpec};
 use crate::{Dataset, ObjectNames, Sources};
 
@@ -46,6 +47,7 @@ pub(crate) struct FileSource {
     format: RowFormat,
     /// Whether the program gives options, which replace those that are stored with an object.
     has_options: bool,
+    allows_empty: bool,
 }
 
 /// What a row of a file is.
@@ -101,46 +103,49 @@ impl Sources {
 
     /// Gives each object as one [`InputFile`], whose bytes are fetched as they are read.
     pub fn files(&self, names: impl ObjectNames) -> Dataset<InputFile> {
-        let source = FileSource { names: names.into_names(), format: RowFormat::WholeFile, has_options: true };
-        self.dataset("files", SourceSpec::Files(source), |task| {
-            read_splits(task, |split, read| Ok(std::iter::once(Ok(split.open(read)))))
+        self.read_files("files", names.into_names(), RowFormat::WholeFile, true, |split, read| {
+            Ok(std::iter::once(Ok(split.open(read))))
         })
     }
 
-    fn read_lines(&self, names: Vec<String>, options: Option<TextOptions>) -> Dataset<String> {
-        let has_options = options.is_some();
-        let options = options.unwrap_or_default();
-        let source = FileSource { names, format: RowFormat::Lines(options.clone()), has_options };
-        self.dataset("lines", SourceSpec::Files(source), move |task| {
-            let options = options.clone();
-            read_splits(task, move |split, read| Lines::open(split, read, &options))
+    fn read_lines(&self, names: Vec<String>, given: Option<TextOptions>) -> Dataset<String> {
+        let options = given.clone().unwrap_or_default();
+        let format = RowFormat::Lines(options.clone());
+        self.read_files("lines", names, format, given.is_some(), move |split, read| Lines::open(split, read, &options))
+    }
+
+    fn read_csv<T: DeserializeOwned + 'static>(&self, names: Vec<String>, given: Option<CsvOptions>) -> Dataset<T> {
+        let options = given.clone().unwrap_or_default();
+        let format = RowFormat::Csv(options.clone());
+        self.read_files("csv", names, format, given.is_some(), move |split, read| CsvRows::open(split, read, &options))
+    }
+
+    fn read_json<T: DeserializeOwned + 'static>(&self, names: Vec<String>, given: Option<TextOptions>) -> Dataset<T> {
+        let options = given.clone().unwrap_or_default();
+        let format = RowFormat::Json(options.clone());
+        self.read_files("json", names, format, given.is_some(), move |split, read| {
+            JsonRows::open(split, read, &options)
         })
     }
 
-    fn read_csv<T: DeserializeOwned + 'static>(&self, names: Vec<String>, options: Option<CsvOptions>) -> Dataset<T> {
-        let has_options = options.is_some();
-        let options = options.unwrap_or_default();
-        let source = FileSource { names, format: RowFormat::Csv(options.clone()), has_options };
-        self.dataset("csv", SourceSpec::Files(source), move |task| {
-            let options = options.clone();
-            read_splits(task, move |split, read| CsvRows::open(split, read, &options))
-        })
-    }
-
-    fn read_json<T: DeserializeOwned + 'static>(&self, names: Vec<String>, options: Option<TextOptions>) -> Dataset<T> {
-        let has_options = options.is_some();
-        let options = options.unwrap_or_default();
-        let source = FileSource { names, format: RowFormat::Json(options.clone()), has_options };
-        self.dataset("json", SourceSpec::Files(source), move |task| {
-            let options = options.clone();
-            read_splits(task, move |split, read| JsonRows::open(split, read, &options))
-        })
+    fn read_files<T: 'static, I: Iterator<Item = Result<T>> + 'static>(
+        &self,
+        title: &'static str,
+        names: Vec<String>,
+        format: RowFormat,
+        has_options: bool,
+        open: impl Fn(&Split, &ReadChunk) -> Result<I> + Clone + Send + Sync + 'static,
+    ) -> Dataset<T> {
+        let source = FileSource { names, format, has_options, allows_empty: self.allows_empty };
+        let folder = self.diverts_to.clone();
+        self.dataset(title, SourceSpec::Files(source), move |task| read_splits(task, folder.clone(), open.clone()))
+            .diverting_to(self.diverts_to.as_ref())
     }
 }
 
 impl FileSource {
     pub(crate) async fn plan(&self, context: &PlanContext, partitions: Option<u32>) -> Result<Vec<SourcePart>> {
-        let files = crate::plan::resolve(self.names.clone(), &context.planning).await?;
+        let files = crate::plan::resolve(self.names.clone(), self.allows_empty, &context.planning).await?;
         if !self.has_options {
             files.iter().try_for_each(options::refuse_stored_options)?;
         }
@@ -149,8 +154,9 @@ impl FileSource {
 }
 
 /// Returns the rows of a task's splits, opening one at a time. Nothing follows an error.
-pub(super) fn read_splits<T, I, F>(
+fn read_splits<T, I, F>(
     task: &Rc<TaskContext>,
+    diverts_to: Option<String>,
     open: F,
 ) -> Result<impl Iterator<Item = Result<T>> + use<T, I, F>>
 where
@@ -158,7 +164,9 @@ where
     F: Fn(&Split, &ReadChunk) -> Result<I>,
 {
     let mut splits = wire::decode::<Vec<Split>>(&task.part)?.into_iter();
-    let read = chunk_reader(task.clone());
+    let diverting = task.clone();
+    let divert =
+        diverts_to.map(|folder| Rc::new(move |record: &BadRecord| diverting.divert(&folder, record)) as Divert);
     let task = task.clone();
     let mut rows: Option<I> = None;
     Ok(std::iter::from_fn(move || {
@@ -168,9 +176,10 @@ where
                 Some(Err(error)) => break error,
                 None => rows = None,
             }
-            let split = splits.next()?;
+            let split = Split { divert: divert.clone(), ..splits.next()? };
+            task.state.file.replace(Some(split.file.name.clone()));
             task.set_place(format!("on '{}'", split.file.name));
-            match open(&split, &read) {
+            match open(&split, &chunk_reader(task.clone(), &split.file)) {
                 Ok(opened) => rows = Some(opened),
                 Err(error) => break error,
             }
@@ -182,6 +191,18 @@ where
 }
 
 /// A failed read fails the task with its typed error, so it is retried even if the user's code swallows that.
-fn chunk_reader(task: Rc<TaskContext>) -> ReadChunk {
-    Rc::new(move |chunk, range| task.read_chunk(chunk, range).inspect_err(|error| task.fail(error.clone())))
+fn chunk_reader(task: Rc<TaskContext>, file: &FileChunks) -> ReadChunk {
+    let remote = file.remote.clone().map(|remote| (remote, file.chunks.clone()));
+    Rc::new(move |chunk, range| {
+        let read = match &remote {
+            None => task.read_chunk(chunk, range),
+            Some((remote, blocks)) => {
+                let found = blocks.iter().find(|(_, block)| block.id == chunk);
+                let (offset, block) = found.ok_or_else(|| Error::bug("a split lacks a block of its file"))?;
+                let (start, end) = range.unwrap_or((0, block.bytes));
+                task.read_remote(remote, offset + u64::from(start)..offset + u64::from(end))
+            }
+        };
+        read.inspect_err(|error| task.fail(error.clone()))
+    })
 }

@@ -1,10 +1,11 @@
 //! The stages of a pipeline, without the types of their rows.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use shoal_columns::Column;
 use shoal_types::{Result, wire};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -41,7 +42,19 @@ pub(crate) struct Stage {
     pub(super) keeps_keys: bool,
     /// The stage that computes the partition boundaries, if this one feeds a sort.
     pub(super) splitters: Option<Arc<Stage>>,
+    pub(super) diverts_to: BTreeSet<String>,
+    pub(super) role: StageRole,
     pub(crate) run: Box<RunTask>,
+}
+
+/// What the reader of a stage does with its rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum StageRole {
+    Complete,
+    /// It takes only so many, from the first tasks.
+    FirstRows(u64),
+    /// Another stage runs the same operators, so this one neither counts nor diverts.
+    Sample,
 }
 
 /// What a stage reads. `S` refers to another stage.
@@ -67,6 +80,8 @@ pub(crate) enum Partitioning {
     Exactly(u32),
     /// One partition, which gets a few rows from each task.
     Summary,
+    /// A partition for each task of the first side, which reads that task's output and all of any other side.
+    Same,
 }
 
 /// A graph without its closures. Every item refers only to earlier ones, by their positions.
@@ -76,16 +91,21 @@ pub(crate) struct Outline {
     pub(crate) stages: Vec<StageOutline>,
     /// The stages that write to the destination.
     pub(super) outputs: Vec<usize>,
+    pub(crate) counters: Vec<String>,
+    /// The columns of the rows, if they go to a table.
+    pub(super) columns: Option<Column>,
     /// All peers of a job must arrive at the same value.
     pub(crate) fingerprint: u64,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct StageOutline {
-    pub(super) origin: usize,
+    pub(crate) origin: usize,
     pub(crate) title: String,
     pub(super) keeps_keys: bool,
     pub(super) splitters: Option<usize>,
+    pub(crate) diverts_to: BTreeSet<String>,
+    pub(crate) role: StageRole,
 }
 
 /// Numbers stages and origins in depth-first order, each once.
@@ -102,18 +122,20 @@ pub(crate) fn builder_of<A: Value, T: Value, R: Outcome<Dataset<T>> + 'static>(
 ) -> Arc<BuildGraph> {
     Arc::new(move |arguments, destination| {
         let arguments = decode(arguments)?;
-        let build = || function(&Sources { partitions: None }, arguments).into_value();
+        let sources = Sources::new();
+        let build = || function(&sources, arguments).into_value();
         let dataset = call_user(&name, &"while building its datasets", build)?;
-        Graph::new(dataset.into_stages(move |rows, task| destination.write(rows, task)))
+        let (counters, columns) = (sources.counters.lock().clone(), destination.columns::<T>()?);
+        Graph::new(dataset.into_stages(move |rows, task| destination.write(rows, task)), counters, columns)
     })
 }
 
 impl Graph {
-    fn new(outputs: Vec<Stage>) -> Result<Self> {
+    fn new(outputs: Vec<Stage>, counters: Vec<String>, columns: Option<Column>) -> Result<Self> {
         let mut numbering = Numbering::default();
         let outputs = outputs.into_iter().map(|stage| numbering.add_stage(&Arc::new(stage))).collect();
         let mut graph = numbering.graph;
-        graph.outline.outputs = outputs;
+        (graph.outline.outputs, graph.outline.counters, graph.outline.columns) = (outputs, counters, columns);
         graph.outline.fingerprint = xxh3_64_with_seed(&wire::encode(&graph.outline)?, hash_probe());
         Ok(graph)
     }
@@ -148,7 +170,14 @@ impl Numbering {
         let origin = self.add_origin(&stage.origin);
         let splitters = stage.splitters.as_ref().map(|splitters| self.add_stage(splitters));
         let position = self.graph.stages.len();
-        let outline = StageOutline { origin, title: stage.title.clone(), keeps_keys: stage.keeps_keys, splitters };
+        let outline = StageOutline {
+            origin,
+            title: stage.title.clone(),
+            keeps_keys: stage.keeps_keys,
+            splitters,
+            diverts_to: stage.diverts_to.clone(),
+            role: stage.role,
+        };
         self.graph.outline.stages.push(outline);
         self.graph.stages.push(stage.clone());
         self.by_address.insert(address, position);

@@ -1,21 +1,61 @@
-//! A SQL query as a source.
+//! Runs SQL for a program, and reads a query as the source of a pipeline.
 //!
-//! While the job is planned, a peer with the engine copies the query's rows into temporary CSV files. Tasks read those,
-//! so every attempt sees one snapshot. CSV keeps what JSON would lose: NaN, infinity and the digits of decimals.
+//! While a job is planned, a peer with the engine copies the query's rows into temporary files of typed blocks. Tasks
+//! read those, so every attempt sees one snapshot.
 
 mod terminator;
 
+use std::ops::Range;
+use std::rc::Rc;
+
+use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shoal_types::{Error, QuerySource, Result};
+use shoal_columns::{BlockRows, Column, FORMAT, ORDERED_FORMAT};
+use shoal_ports::TableFile;
+use shoal_runtime::Peer;
+use shoal_types::{ChunkId, Error, JobOptions, QuerySource, Result, wire};
 
-use super::files::{CsvOptions, CsvRows, QUERY_NULL, RowFormat, plan_files, read_splits};
+use super::context::TaskContext;
+use super::graph::Origin;
 use super::source::{PlanContext, SourcePart, SourceSpec};
-use crate::{Dataset, Sources};
+use crate::encoding::encode_json;
+use crate::{Dataset, Rows, Sources};
+
+/// The rows make a task for each MiB up to this many tasks, and then one for each [`TASK_BYTES_MAX`].
+const SMALL_TASKS_MAX: u64 = 16;
+const TASK_BYTES_MIN: u64 = 1 << 20;
+const TASK_BYTES_MAX: u64 = 16 << 20;
+const TASKS_MAX: u64 = 16_384;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct QuerySpec {
     sql: String,
+    /// The values of its placeholders, as JSON.
+    params: Result<String>,
+}
+
+/// The part of a file's rows that corresponds to a range of its bytes.
+#[derive(Serialize, Deserialize)]
+struct FileShare {
+    inline: Bytes,
+    chunks: Vec<ChunkId>,
+    range: Range<u64>,
+}
+
+/// Runs a statement on a peer with the engine, and returns all its rows.
+#[doc(hidden)]
+pub fn run_statement<T: DeserializeOwned, P: Serialize>(
+    peer: &Peer,
+    sql: &str,
+    params: &P,
+    options: JobOptions,
+) -> impl Future<Output = Result<Vec<T>>> + Send + use<T, P> {
+    let (peer, title, source) = (peer.clone(), sql.to_owned(), to_json(params).map(|params| source_of(sql, &params)));
+    async move {
+        let blocks = Column::decode_all(&peer.statement_rows(source?, title, options).await?)?;
+        blocks.into_iter().flat_map(|block| BlockRows::new(block, 0..usize::MAX)).collect()
+    }
 }
 
 impl Sources {
@@ -24,30 +64,103 @@ impl Sources {
     /// A struct takes columns by name, a tuple by position, and any other type the only column. The query runs once for
     /// each job. Its rows are stored in the mesh until the job ends, so select only the columns that you need.
     pub fn sql<T: DeserializeOwned + 'static>(&self, query: impl Into<String>) -> Dataset<T> {
-        self.dataset("sql", SourceSpec::Query(QuerySpec { sql: query.into() }), |task| {
-            read_splits(task, |split, read| CsvRows::open(split, read, &CsvOptions::of_query()))
-        })
+        self.sql_with(query, ())
+    }
+
+    /// Like [`Sources::sql`], with the values of placeholders: a tuple for `$1`, or a struct or a map for `$name`.
+    pub fn sql_with<T: DeserializeOwned + 'static>(
+        &self,
+        query: impl Into<String>,
+        params: impl Serialize,
+    ) -> Dataset<T> {
+        let spec = SourceSpec::Query(QuerySpec { sql: query.into(), params: to_json(&params) });
+        Dataset::new("sql", Origin::Source { spec, partitions: self.partitions }, read_shares)
     }
 }
 
 impl QuerySpec {
     pub(crate) async fn plan(&self, context: &PlanContext, partitions: Option<u32>) -> Result<Vec<SourcePart>> {
-        let planning = &context.planning;
-        let job = planning.job().ok_or_else(|| Error::bug("a query source is planned without a job"))?;
-        // A successor of the coordinator, and a second use of the query, find the same statement by this index.
-        let index = xxhash_rust::xxh3::xxh3_64(format!("{job} {}", self.sql).as_bytes()) as u32;
-        let folder = format!("{}{index:08x}/", shoal_runtime::query_rows_folder(job));
-        planning.run_statement(index, QuerySource::sql(&self.copy_statement(&folder))).await?;
-        let files = planning.resolve(folder).await?;
-        plan_files(files, &RowFormat::Csv(CsvOptions::of_query()), context, partitions).await
+        let params = self.params.clone()?;
+        let index = context.statement_index(&format!("{params} {}", self.sql))?;
+        let folder = format!("{}{index:08x}/", shoal_runtime::query_rows_folder(context.job()?));
+        context.planning.run_statement(index, source_of(&self.copy_statement(&folder), &params)).await?;
+        let mut files = context.planning.resolve(folder).await?;
+        // The number of a part may outgrow its digits.
+        files.sort_by_key(|file| file.name.len());
+        share_files(&files, partitions)
     }
 
     fn copy_statement(&self, folder: &str) -> String {
         let query = terminator::strip_terminator(&self.sql);
-        // Several files are written in parallel, but only one file keeps an order.
+        // Several tasks write in parallel, but only one keeps an order.
         let mut words = query.split(|letter: char| !letter.is_ascii_alphabetic() && letter != '_');
-        let file = if words.any(|word| word.eq_ignore_ascii_case("order")) { "rows.csv" } else { "" };
+        let format = if words.any(|word| word.eq_ignore_ascii_case("order")) { ORDERED_FORMAT } else { FORMAT };
         // The line break ends a trailing comment.
-        format!("COPY ({query}\n) TO '{folder}{file}' (FORMAT csv, NULL '{QUERY_NULL}', OVERWRITE)")
+        format!("COPY ({query}\n) TO '{folder}' (FORMAT {format}, OVERWRITE)")
     }
+}
+
+fn to_json(params: &impl Serialize) -> Result<String> {
+    let mut json = Vec::new();
+    encode_json(params, &mut json).map(|()| String::from_utf8_lossy(&json).into_owned())
+}
+
+fn source_of(sql: &str, params: &str) -> QuerySource {
+    match params {
+        "null" => QuerySource::sql(sql),
+        _ => {
+            let bytes = format!(r#"{{"sql":{},"params":{params}}}"#, serde_json::Value::from(sql));
+            QuerySource { front_end: "sql-with-parameters".into(), bytes: bytes.into() }
+        }
+    }
+}
+
+/// Gives each task an equal range of the bytes of all files.
+fn share_files(files: &[TableFile], partitions: Option<u32>) -> Result<Vec<SourcePart>> {
+    let manifests: Vec<_> = files.iter().filter_map(TableFile::manifest).collect();
+    let total: u64 = manifests.iter().map(|manifest| manifest.bytes).sum();
+    let by_size = total.div_ceil(TASK_BYTES_MAX).clamp((total / TASK_BYTES_MIN).clamp(1, SMALL_TASKS_MAX), TASKS_MAX);
+    let tasks = partitions.map_or(by_size, u64::from);
+    let (mut file, mut offset, mut parts) = (0, 0, Vec::new());
+    for task in 0..tasks {
+        let bytes = total / tasks + u64::from(task < total % tasks);
+        let (mut missing, mut shares) = (bytes, Vec::new());
+        while missing > 0 {
+            let manifest = manifests[file];
+            let range = offset..manifest.bytes.min(offset + missing);
+            missing -= range.end - range.start;
+            (file, offset) = if range.end == manifest.bytes { (file + 1, 0) } else { (file, range.end) };
+            let chunks = manifest.chunks.iter().map(|chunk| chunk.id).collect();
+            shares.push(FileShare { inline: manifest.inline.clone().unwrap_or_default(), chunks, range });
+        }
+        let chunks = shares.iter().flat_map(|share| share.chunks.clone()).collect();
+        parts.push(SourcePart { description: wire::encode(&shares)?, chunks, bytes });
+    }
+    Ok(parts)
+}
+
+fn read_shares<T: DeserializeOwned + 'static>(task: &Rc<TaskContext>) -> Result<Rows<T>> {
+    let context = task.clone();
+    let read = move |FileShare { inline, chunks, range }| {
+        let content = match chunks[..] {
+            [] => inline,
+            [chunk] => context.read_chunk(chunk, None)?,
+            _ => {
+                chunks.iter().map(|chunk| context.read_chunk(*chunk, None)).collect::<Result<Vec<_>>>()?.concat().into()
+            }
+        };
+        let blocks = Column::decode_all(&content)?;
+        let rows: u64 = blocks.iter().map(|block| block.rows as u64).sum();
+        let row_at =
+            |byte| (u128::from(rows) * u128::from(byte)).checked_div(content.len() as u128).unwrap_or(0) as usize;
+        let (mut start, mut end) = (row_at(range.start), row_at(range.end));
+        let rows = blocks.into_iter().flat_map(move |block| {
+            let own = start..end;
+            (start, end) = (start.saturating_sub(block.rows), end.saturating_sub(block.rows));
+            BlockRows::<T>::new(block, own)
+        });
+        let failing = context.clone();
+        Ok::<_, Error>(rows.map_while(move |row| row.map_err(|error| failing.fail(error)).ok()))
+    };
+    Ok(Rows::flattened(task, wire::decode::<Vec<FileShare>>(&task.part)?.into_iter().map(read)))
 }

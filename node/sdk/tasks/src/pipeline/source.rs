@@ -4,9 +4,11 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use shoal_ports::Planning;
-use shoal_types::{ChunkId, Result};
+use shoal_types::{ChunkId, Error, JobId, Result};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::cached::CachedSource;
 use super::context::TaskContext;
@@ -25,6 +27,11 @@ const PARTITIONS_MAX: u32 = 65_536;
 #[derive(Debug, Clone)]
 pub struct Sources {
     pub(super) partitions: Option<u32>,
+    /// The folder for bad records.
+    pub(super) diverts_to: Option<String>,
+    pub(super) allows_empty: bool,
+    /// The names of the pipeline's counters.
+    pub(super) counters: Arc<Mutex<Vec<String>>>,
 }
 
 /// What the planner needs to know of a source.
@@ -63,7 +70,17 @@ impl Sources {
     #[track_caller]
     pub fn partitions(&self, count: u32) -> Self {
         assert!((1..=PARTITIONS_MAX).contains(&count), "a source has 1 to {PARTITIONS_MAX} partitions, not {count}");
-        Self { partitions: Some(count) }
+        Self { partitions: Some(count), ..self.clone() }
+    }
+
+    /// Returns sources that give no rows for a name, a folder or a pattern without files. By default that is an error.
+    #[must_use]
+    pub fn allow_empty(&self) -> Self {
+        Self { allows_empty: true, ..self.clone() }
+    }
+
+    pub(super) fn new() -> Self {
+        Self { partitions: None, diverts_to: None, allows_empty: false, counters: Arc::default() }
     }
 
     pub(crate) fn dataset<T: 'static, I: Iterator<Item = Result<T>> + 'static>(
@@ -74,6 +91,17 @@ impl Sources {
     ) -> Dataset<T> {
         let origin = Origin::Source { spec, partitions: self.partitions };
         Dataset::new(title, origin, move |task| Ok(Rows::checked(task, open(task)?)))
+    }
+}
+
+impl PlanContext {
+    pub(crate) fn job(&self) -> Result<JobId> {
+        self.planning.job().ok_or_else(|| Error::bug("a statement of a pipeline is planned without a job"))
+    }
+
+    /// A successor of the coordinator, and a second use of the statement, find its job by this index.
+    pub(crate) fn statement_index(&self, statement: &str) -> Result<u32> {
+        Ok(xxh3_64(format!("{} {statement}", self.job()?).as_bytes()) as u32)
     }
 }
 

@@ -44,6 +44,8 @@ pub(crate) struct StageOrder {
     pub(crate) fingerprint: u64,
     /// The number of input stages on each side of the shuffle. One further input holds the splitters of a sort.
     pub(crate) sides: Vec<usize>,
+    /// Whether a task reads one whole output of the first side, instead of a bucket of each.
+    pub(crate) reads_one_output: bool,
     /// The output index of the stage's first task.
     pub(crate) first_output: u32,
     pub(crate) working_bytes: u64,

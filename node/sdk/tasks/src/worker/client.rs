@@ -1,13 +1,15 @@
 //! A worker's access to its peer.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use shoal_ports::{ByteStream, FrameStream, TaskIo};
 use shoal_runtime::{ActorAnswer, ActorRequest};
-use shoal_types::{ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, Result};
+use shoal_types::{ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramReport, RemoteFile, Result};
 
 use super::{Callback, Channel, Link, TaskCallback};
 use crate::ActorRoute;
@@ -16,11 +18,13 @@ use crate::ActorRoute;
 #[derive(Clone)]
 pub struct PeerClient(pub Link);
 
-/// The `TaskIo` of a task in a worker. It cannot publish, because the steps that publish run in the peer.
+/// The `TaskIo` of a task in a worker. It publishes no output, because those steps run in the peer.
 #[derive(Clone)]
 pub(super) struct ProxyIo {
     pub(super) peer: PeerClient,
     pub(super) call: u64,
+    /// The task's counters, which go to the peer with its output.
+    pub(super) report: Arc<Mutex<ProgramReport>>,
 }
 
 impl PeerClient {
@@ -55,17 +59,36 @@ impl ProxyIo {
     async fn open(self, request: TaskCallback) -> Result<Channel> {
         self.peer.open(Callback::Task { call: self.call, request }).await
     }
+
+    async fn read(self, request: TaskCallback) -> Result<(Bytes, bool)> {
+        let channel = self.open(request).await?;
+        let is_local = channel.receive_value().await?;
+        Ok((channel.receive().await?, is_local))
+    }
 }
 
 impl TaskIo for ProxyIo {
     fn read_chunk(&self, chunk: ChunkId, range: Option<(u32, u32)>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
-        let opened = self.clone().open(TaskCallback::ReadChunk { chunk, range });
-        async move {
-            let channel = opened.await?;
-            let is_local = channel.receive_value().await?;
-            Ok((channel.receive().await?, is_local))
-        }
-        .boxed()
+        self.clone().read(TaskCallback::ReadChunk { chunk, range }).boxed()
+    }
+
+    fn read_remote(&self, file: &RemoteFile, range: Range<u64>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
+        self.clone().read(TaskCallback::ReadRemote { file: file.clone(), range }).boxed()
+    }
+
+    fn publish_one(
+        &self,
+        _: JobId,
+        folder: String,
+        name: String,
+        manifest: Manifest,
+    ) -> BoxFuture<'static, Result<()>> {
+        let opened = self.clone().open(TaskCallback::PublishOne { folder, name, manifest: Box::new(manifest) });
+        async move { opened.await?.receive_value().await }.boxed()
+    }
+
+    fn report_programs(&self, _: &'static str, report: ProgramReport) {
+        *self.report.lock() = report;
     }
 
     fn fetch(&self, pin: InputPin, bucket: u32) -> BoxFuture<'static, Result<FrameStream>> {

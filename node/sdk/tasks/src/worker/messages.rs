@@ -1,10 +1,11 @@
 //! The requests that open a channel, and what follows each of them.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use shoal_runtime::{ActorRequest, TurnInput};
-use shoal_types::{ChunkId, ChunkRef, JobId, OutputId, PeerId, RustJob, Shipment, TaskSpec};
+use shoal_types::{ChunkId, ChunkRef, JobId, Manifest, OutputId, PeerId, RemoteFile, RustJob, Shipment, TaskSpec};
 
 /// The worker's first message. Both ends must agree on it, because any release may change the other messages.
 pub const VERSION: &str = concat!("Shoal ", env!("CARGO_PKG_VERSION"), ", worker protocol 1");
@@ -25,8 +26,8 @@ pub struct Setup {
 /// A request of the peer.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Call {
-    /// A fragment, the task's part and a pipeline's arguments follow. The answer is the report with the number of
-    /// buckets, and a sequence of frames for each bucket.
+    /// A fragment, the task's part, a pipeline's arguments and the thousandths of its GPUs follow. The answer is the
+    /// report with the counters and the number of buckets, and a sequence of frames for each bucket.
     Task(TaskSpec),
     /// The answer is a `TurnOutput`.
     Turn(Box<TurnInput>),
@@ -66,4 +67,8 @@ pub enum TaskCallback {
     Fetch { holder: PeerId, outputs: Vec<OutputId>, bucket: u32 },
     /// A sequence with the object's bytes follows, and the answer is its manifest.
     Store { folder: String, name: String },
+    /// It is answered like `ReadChunk`.
+    ReadRemote { file: RemoteFile, range: Range<u64> },
+    /// The answer is `()`.
+    PublishOne { folder: String, name: String, manifest: Box<Manifest> },
 }

@@ -38,6 +38,10 @@ impl<T: TaskThreads> TaskThreads for CountedThreads<T> {
     fn block_on(&self, work: BoxFuture<'static, ()>) {
         self.0.block_on(work);
     }
+
+    fn enter_runtime(&self, poll: &mut dyn FnMut()) {
+        self.0.enter_runtime(poll);
+    }
 }
 
 /// Answers one [`Call`]. The threads of `compute` must be [`CountedThreads`].
@@ -56,10 +60,11 @@ pub async fn answer_call(compute: TaskCompute, peer: PeerClient, channel: Channe
 async fn dispatch(compute: &TaskCompute, peer: PeerClient, channel: &Channel) -> Result<()> {
     match channel.receive_value().await? {
         Call::Task(spec) => {
-            let io = Arc::new(ProxyIo { peer, call: channel.id() });
-            let finished = run_received_task(&compute.0, spec, io, channel).await;
+            let io = Arc::new(ProxyIo { peer, call: channel.id(), report: Arc::default() });
+            let finished = run_received_task(&compute.0, spec, io.clone(), channel).await;
             flush_standard_output(&compute.0.config).await;
-            send_output(&compute.0, finished?, channel).await
+            let counts = std::mem::take(&mut *io.report.lock());
+            send_output(&compute.0, finished?, counts, channel).await
         }
         Call::Turn(turn) => channel.send_value(&compute.actor_runner().run(*turn).await?).await,
         Call::Forget(job) => {

@@ -26,6 +26,9 @@ pub struct JobView {
     pub scanned_local_bytes: u64,
     pub scanned_remote_bytes: u64,
     pub fetched_bytes: u64,
+    /// The counters of a pipeline, so far.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub counters: std::collections::BTreeMap<String, u64>,
     /// What happened, oldest first; left out of listings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<TimedEvent>,
@@ -102,6 +105,7 @@ impl JobView {
             scanned_local_bytes: summary.scanned_local_bytes,
             scanned_remote_bytes: summary.scanned_remote_bytes,
             fetched_bytes: summary.fetched_bytes,
+            counters: summary.counters.clone(),
             events: Vec::new(),
         }
     }
@@ -200,6 +204,7 @@ mod tests {
             scanned_local_bytes: 0,
             scanned_remote_bytes: 0,
             fetched_bytes: 0,
+            counters: Default::default(),
             events: vec![
                 (1, JobEvent::Planned { stages: 1, tasks: 4 }),
                 (2, JobEvent::AttemptFailed { output, peer, error: Error::Cancelled }),

@@ -5,7 +5,10 @@ use std::sync::Arc;
 use arrow::ipc::CompressionType;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
+use futures::{StreamExt, TryStreamExt};
+use shoal_arrow::answer_reader::AnswerReader;
 use shoal_arrow::cancellation::Cancellation;
+use shoal_formats::columns::encode_block;
 use shoal_ports::{
     CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, LiveCompute, Planning, Programs, RemoteStores,
     SourceDescription, TableCompute, TableDelivery, TaskIo, UntypedMessage,
@@ -144,6 +147,15 @@ impl Compute for Engine {
 
     fn plan_kept_answer(&self, plan: &JobPlan, frames: Vec<Bytes>) -> Result<JobPlan> {
         self.worker.planner.kept_answer_job(plan, frames)
+    }
+
+    fn answer_as_blocks(&self, frames: FrameStream) -> FrameStream {
+        let mut reader = AnswerReader::new();
+        let mut encode = move |frame| {
+            let block = reader.push(frame)?.map(|batch| encode_block(&batch)).transpose();
+            Ok(block.map_err(|error| Error::invalid(error.to_string(), "cast the column to VARCHAR"))?.map(Bytes::from))
+        };
+        frames.try_filter_map(move |frame| std::future::ready(encode(frame))).boxed()
     }
 
     fn stage_traits(&self, stage: &StagePlan) -> Result<StageTraits> {

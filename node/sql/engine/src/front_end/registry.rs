@@ -6,6 +6,7 @@ use shoal_types::{Error, QuerySource, Result};
 
 use super::functions::FunctionTables;
 use super::sql::{SqlFrontEnd, SqlQuery};
+use super::staged_rows::StagedRowsFrontEnd;
 use super::{FrontEnd, ParsedQuery};
 
 /// The front ends of an engine. SQL is always one of them.
@@ -19,7 +20,10 @@ impl FrontEnds {
         let mut functions = FunctionTables::default();
         others.iter().for_each(|front_end| functions.add(front_end.functions()));
         let sql = SqlQuery::FRONT_ENDS.map(|name| Arc::new(SqlFrontEnd(name)) as _);
-        Self { all: sql.into_iter().chain(others).collect(), functions: Arc::new(functions) }
+        Self {
+            all: sql.into_iter().chain([Arc::new(StagedRowsFrontEnd) as _]).chain(others).collect(),
+            functions: Arc::new(functions),
+        }
     }
 
     pub(crate) fn stored_query(&self, definition: &str) -> Option<Result<QuerySource>> {

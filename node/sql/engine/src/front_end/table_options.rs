@@ -25,6 +25,8 @@ pub struct TableOptions {
     pub properties: BTreeMap<String, String>,
     pub required_columns: Vec<String>,
     pub rules: BTreeMap<String, ColumnRules>,
+    /// Whether the write is planned, so that it fails where it would, and then not made.
+    pub is_only_checked: bool,
     /// Present for a DELETE, UPDATE or MERGE.
     pub change: Option<ChangeShape>,
 }

@@ -3,7 +3,8 @@
 use arrow::datatypes::{Field, Schema};
 use shoal_arrow::error::planning_error;
 use shoal_arrow::schema_codec::encode_schema;
-use shoal_delta::storable_type;
+use shoal_columns::ORDERED_FORMAT;
+use shoal_delta::{FileTuning, storable_type};
 use shoal_formats::write::{Compression, CopyTarget, FormatKind, WriteOptions, check_parquet_types};
 use shoal_ports::{STAGING_FOLDER, StoredFile};
 use shoal_sql::{CopyTo, QueryPart};
@@ -14,6 +15,9 @@ use crate::front_end::WriteCodec;
 use crate::planner::Sink;
 use crate::planner::output_guard::OutputChange;
 use crate::writer::{FileFormat, FileLayout, FileNames, WriteDestination, WritePlan};
+
+/// A task of a Rust pipeline reads a file of blocks whole.
+const BLOCK_FILE_BYTES: u64 = 4 << 20;
 
 pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Result<JobPlan> {
     let (target, options) = (request.name.folder.as_str(), WriteOptions::default().with(&copy.options)?);
@@ -51,6 +55,10 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
     let schema = Schema::new_with_metadata(fields, given.metadata().clone());
     let ColumnMapping { sources, action } = ColumnMapping::in_order(schema.fields().len());
     let schema = encode_schema(&schema).map_err(planning_error)?;
+    let tuning = FileTuning {
+        bytes_target: (format == FileFormat::Columns).then_some(BLOCK_FILE_BYTES),
+        ..FileTuning::default()
+    };
     let files = FileLayout {
         folder: folder.to_owned(),
         schema,
@@ -64,9 +72,13 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
         records_changes: false,
         returns_changes: false,
         padded_lengths: Vec::new(),
-        tuning: Default::default(),
+        tuning,
     };
-    let write = WritePlan::new(files, WriteDestination::Files { overwrites }, is_one_file);
+    let write = WritePlan::new(
+        files,
+        WriteDestination::Files { overwrites },
+        is_one_file || written.format_name == ORDERED_FORMAT,
+    );
     request.job(&query, Sink::Write(write.into())).await
 }
 
@@ -87,6 +99,7 @@ fn file_format(options: &WriteOptions, target: &CopyTarget) -> Result<FileFormat
             options.check(name, FormatKind::Other)?;
             return Ok(FileFormat::Parquet { compression: options.parquet_codec()?.unwrap_or("snappy").into() });
         }
+        _ if [shoal_columns::FORMAT, ORDERED_FORMAT].contains(&name) => return Ok(FileFormat::Columns),
         Format::Json => (FileFormat::Json, FormatKind::Other),
         Format::Csv => {
             let csv = FileFormat::Csv { style: options.csv_style(separator), has_header: !options.omits_header };

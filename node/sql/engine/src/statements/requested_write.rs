@@ -53,16 +53,17 @@ pub(crate) async fn plan_requested_write(
         return Box::pin(requested_change::plan(request, parsed, shape)).await;
     }
     let query = &Box::pin(catalog.prepare_settled(source, parsed)).await?;
-    let files = match &write.format {
+    let files = |format| Box::pin(plan_files(request, query, write, format));
+    let plan = match &write.format {
         WriteFormat::Table { if_missing, adds_columns } => {
-            return Box::pin(plan_table(request, query, write, if_missing.as_ref(), *adds_columns)).await;
+            Box::pin(plan_table(request, query, write, if_missing.as_ref(), *adds_columns)).await?
         }
-        WriteFormat::Parquet(codec) => FileFormat::NamedParquet(*codec),
+        WriteFormat::Parquet(codec) => files(FileFormat::NamedParquet(*codec)).await?,
         WriteFormat::Lines { ending, has_header, separator, codec } => {
-            FileFormat::lines(ending, *has_header, separator, *codec)?
+            files(FileFormat::lines(ending, *has_header, separator, *codec)?).await?
         }
     };
-    Box::pin(plan_files(request, query, write, files)).await
+    if options.is_only_checked { request.summary(None) } else { Ok(plan) }
 }
 
 async fn plan_files(

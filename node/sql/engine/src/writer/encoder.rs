@@ -10,6 +10,7 @@ use parquet::basic::Compression;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::properties::WriterProperties;
 use serde::{Deserialize, Serialize};
+use shoal_formats::columns::encode_block;
 use shoal_formats::write::{CsvStyle, TypeSet, conform, json_lines, plain_schema, unique_names};
 use shoal_types::{Error, Result};
 
@@ -46,6 +47,8 @@ pub(crate) enum FileFormat {
     },
     /// CSV or JSON with gzip or zstd.
     Compressed(Box<FileFormat>, WriteCodec),
+    /// The blocks that a Rust pipeline reads.
+    Columns,
 }
 
 impl FileFormat {
@@ -68,6 +71,7 @@ impl FileFormat {
             Self::Csv { style, .. } if style.separator == '\t' => "tsv".into(),
             Self::Csv { .. } => "csv".into(),
             Self::Json => "jsonl".into(),
+            Self::Columns => shoal_columns::FORMAT.into(),
             Self::Lines { ending, codec, .. } => format!("{ending}{}", text_ending(*codec)),
             Self::Compressed(text, codec) => text.ending() + text_ending(*codec),
         }
@@ -108,6 +112,7 @@ enum RowEncoder {
         is_header_due: bool,
     },
     Json(SchemaRef),
+    Columns,
     Lines {
         /// `None` once it is written.
         header: Option<String>,
@@ -169,6 +174,7 @@ impl RowEncoder {
                 Self::Lines { header, separator: separator.clone() }
             }
             FileFormat::Compressed(text, _) => Self::new(text, schema)?,
+            FileFormat::Columns => Self::Columns,
         })
     }
 
@@ -180,6 +186,7 @@ impl RowEncoder {
                 (if std::mem::take(is_header_due) { style.header(schema) + &lines } else { lines }).into_bytes()
             }
             Self::Json(schema) => json_lines(&conform(rows, schema)?)?,
+            Self::Columns => encode_block(rows)?,
             Self::Lines { header, separator } => text_lines(rows, header.take().as_deref(), separator)?,
         })
     }

@@ -119,7 +119,7 @@ fn convert(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
 }
 
 /// Writes each value as CSV would. A union gives the value of its member.
-fn texts(array: &ArrayRef) -> Result<StringArray, ArrowError> {
+pub(crate) fn texts(array: &ArrayRef) -> Result<StringArray, ArrowError> {
     if let (DataType::Union(fields, _), Some(union)) = (array.data_type(), array.as_union_opt()) {
         let members = fields.iter().map(|(id, _)| Ok((id, texts(union.child(id))?)));
         let members = members.collect::<Result<Vec<_>, ArrowError>>()?;

@@ -21,6 +21,7 @@ use shoal_types::shown_url;
 
 use super::avro::avro_decoder;
 use super::bytes::{stream_bytes, stream_sniffed, stream_text};
+use super::columns::ColumnsDecode;
 use super::csv::CsvDecode;
 use super::ipc::ArrowDecode;
 use super::json::JsonDecode;
@@ -84,6 +85,7 @@ impl DisplayAs for RecordScanExec {
             RecordFormat::Words => "words",
             RecordFormat::Avro => "avro",
             RecordFormat::Arrow => "arrow",
+            RecordFormat::Columns => "columns",
             RecordFormat::Orc { .. } => "orc",
             RecordFormat::Workbook => "workbook",
             RecordFormat::Pieces { .. } => "bytes",
@@ -207,7 +209,10 @@ fn read_slice(
                     let is_cut = reading.last.is_some_and(|last| last != b'\n') || reading.decoder.is_open();
                     let is_text = !matches!(
                         scan.reader,
-                        RecordFormat::Avro | RecordFormat::Arrow | RecordFormat::Pieces { is_lines: false }
+                        RecordFormat::Avro
+                            | RecordFormat::Arrow
+                            | RecordFormat::Columns
+                            | RecordFormat::Pieces { is_lines: false }
                     );
                     if is_text && slice.end < snapshot.bytes && is_cut {
                         return Err(external(unaligned(snapshot, slice)));
@@ -295,6 +300,7 @@ fn decoder(
         RecordFormat::Words => Box::new(TextDecode::new(table, &scan.projection, None, true)?),
         RecordFormat::Avro => avro_decoder(table, &scan.projection)?,
         RecordFormat::Arrow => Box::new(ArrowDecode::new(table, &scan.projection)?),
+        RecordFormat::Columns => Box::new(ColumnsDecode::new(table, &scan.projection)?),
         RecordFormat::Orc { .. } => return internal_err!("an ORC file is not read from start to end"),
         RecordFormat::Workbook => return internal_err!("the scan of a workbook has no region"),
         RecordFormat::Pieces { .. } => Box::new(PiecesDecode::new(snapshot.name.clone())),

@@ -32,7 +32,7 @@ pub(crate) async fn located(
         ArrowError::ExternalError(inner) => inner.downcast_ref::<BadRecord>(),
         _ => None,
     };
-    if matches!(scan.reader, RecordFormat::Avro | RecordFormat::Arrow) {
+    if matches!(scan.reader, RecordFormat::Avro | RecordFormat::Arrow | RecordFormat::Columns) {
         // These files have no lines.
         let (what, hint) = match fault {
             Some(fault) => (fault.what.clone(), fault.hint.clone()),
@@ -130,7 +130,9 @@ fn hint(reader: RecordFormat) -> &'static str {
             "mend that line, or say how the file is written, as in read_csv('…', delim => ';'); read_text gives the lines as they are"
         }
         RecordFormat::Json => "there must be one JSON object per line; read_text gives the lines as they are",
-        RecordFormat::Avro | RecordFormat::Arrow => "the file may be damaged or cut off: put it again, whole",
+        RecordFormat::Avro | RecordFormat::Arrow | RecordFormat::Columns => {
+            "the file may be damaged or cut off: put it again, whole"
+        }
         RecordFormat::Lines { .. }
         | RecordFormat::Words
         | RecordFormat::Workbook

@@ -8,6 +8,7 @@ use arrow::error::ArrowError;
 use datafusion::common::Statistics;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::batches::RECORD_BYTES_MAX;
+use shoal_formats::columns::decode_block;
 use shoal_types::Result;
 
 use super::column_names::column_names;
@@ -83,6 +84,7 @@ async fn file(snapshot: &Arc<FileSnapshot>, reader: RecordFormat, store: &Arc<Sn
         let head = read_prefix(store, snapshot, 0..snapshot.bytes, compression, wanted).await?;
         let found = match reader {
             RecordFormat::Arrow => arrow_schema(&head[arrow_start(&head)..]),
+            RecordFormat::Columns => decode_block(&head).map(|first| first.map(|(batch, _)| batch.schema())),
             _ => avro(&head),
         };
         match found.map_err(|error| {

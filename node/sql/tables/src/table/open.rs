@@ -37,6 +37,7 @@ pub async fn open_table(
         TableKind::Words => RecordFormat::Words,
         TableKind::Workbook => RecordFormat::Workbook,
         TableKind::Orc => as_orc,
+        TableKind::Columns => RecordFormat::Columns,
         TableKind::ByName if orc::is_orc(table, store).await? => as_orc,
         TableKind::ByName if has_workbooks(table, store).await? => RecordFormat::Workbook,
         TableKind::ByName => match common_format(table)? {
@@ -55,7 +56,7 @@ pub async fn open_table(
         },
     };
     let open = match reader {
-        RecordFormat::Avro | RecordFormat::Arrow => blocks::open(table, reader, store).await?,
+        RecordFormat::Avro | RecordFormat::Arrow | RecordFormat::Columns => blocks::open(table, reader, store).await?,
         RecordFormat::Orc { has_instants } => orc::open(table, has_instants, store).await?,
         RecordFormat::Workbook => workbooks::open(table, store).await?,
         _ => records::open(table, reader, store, split_bytes).await?,

@@ -149,6 +149,7 @@ pub(super) async fn open(
         RecordFormat::Words
         | RecordFormat::Avro
         | RecordFormat::Arrow
+        | RecordFormat::Columns
         | RecordFormat::Workbook
         | RecordFormat::Orc { .. }
         | RecordFormat::Pieces { .. } => text_columns(&["word"]),
@@ -282,6 +283,7 @@ impl TableOpener<'_> {
             RecordFormat::Words
             | RecordFormat::Avro
             | RecordFormat::Arrow
+            | RecordFormat::Columns
             | RecordFormat::Workbook
             | RecordFormat::Orc { .. }
             | RecordFormat::Pieces { .. } => opened.sampled_rows += rows.len() / 6,

@@ -1,3 +1,5 @@
+use shoal_types::ResultOrder;
+
 use super::*;
 
 const LARGE: u64 = 40 << 20;
@@ -68,4 +70,22 @@ fn another_reader_gets_what_was_dropped() {
     apply(&mut running, job.tick());
     assert_eq!(drain(&mut job, &mut running, LARGE), [0, 4, 5, 6, 7, 8, 9]);
     assert_eq!((job.streams_answer(), job.pins(0).len()), (false, 10));
+}
+
+#[test]
+fn a_reader_that_asks_for_it_gets_small_outputs_in_either_order() {
+    for (order, expected) in [(ResultOrder::Input, [0, 1, 2]), (ResultOrder::Completion, [1, 2, 0])] {
+        let (mut job, mut running) = begun();
+        job.stream_answer(order);
+        finish(&mut job, &mut running, 1);
+        finish(&mut job, &mut running, 1);
+        let mut outputs = match order {
+            ResultOrder::Input => job.next_run().map(|run| run.outputs).unwrap_or_default(),
+            ResultOrder::Completion => read(&mut job, &mut running).outputs,
+        };
+        assert_eq!(outputs.len(), if order == ResultOrder::Input { 0 } else { 2 });
+        finish(&mut job, &mut running, 0);
+        outputs.extend(read(&mut job, &mut running).outputs);
+        assert_eq!(Vec::from_iter(outputs.iter().map(|pin| pin.output.task.partition)), expected);
+    }
 }

@@ -49,6 +49,7 @@ pub(super) fn show(details: &JobDetailsView, names: &Names) -> Result<(), Failur
         units::bytes(job.scanned_remote_bytes),
         units::bytes(job.fetched_bytes)
     ))?;
+    job.counters.iter().try_for_each(|(name, sum)| stdout::line(format_args!("counter      {name} = {sum}")))?;
     stdout::line(format_args!("query        {}\n", job.title))?;
     let stages = job.stages.iter().enumerate().map(|(number, stage)| {
         let tasks = format!("{}/{}", stage.done, stage.tasks);

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use futures::channel::mpsc::UnboundedSender;
 use shoal_job::{Action, AnswerRun, Event, Job};
-use shoal_types::{Error, ErrorClass, Fingerprint, InputPin, Result, StageId};
+use shoal_types::{Error, ErrorClass, Fingerprint, InputPin, Query, Result, StageId};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::{CoordinatorMsg, CoordinatorPhase, CoordinatorState};
 use crate::jobs::answer::AnswerPart;
@@ -200,7 +201,17 @@ impl CoordinatorState {
         let (jobs, job, epoch) = (self.jobs.clone(), self.record.job, self.record.epoch);
         let caller = self.record.caller.clone();
         let mut tries_left = if self.record.options.is_detached { u32::MAX } else { STORING_TRIES };
+        let statement = self.stage_traits.last().and_then(|traits| traits.final_statement.clone());
+        let statement = statement.map(|source| (self.planned_job(false), source));
         self.begin_step("store answer", async move {
+            if let Some((owner, source)) = statement {
+                // All coordinators of the job find the same statement by its index, so it is made once.
+                let index = xxh3_64(&source.bytes) as u32;
+                let written = jobs.clone().run_statement(owner, index, source, Query::new(""));
+                if let Err(error) = written.await {
+                    return CoordinatorMsg::StatementFailed(error);
+                }
+            }
             let may_pass =
                 |error: &Error| error.class() == ErrorClass::Retry && !matches!(error, Error::OutputLost { .. });
             loop {

@@ -62,7 +62,7 @@ impl CoordinatorState {
         details.kept_until_ms = kept_for_ms.map(|ms| now_ms.saturating_add(ms));
         // A report keeps only its first warnings.
         let mut report = self.verification.report.clone();
-        report.merge(&self.program_reports.total());
+        report.merge(&self.task_reports());
         report.merge(&self.planning_report);
         let may_be_made = self.record.is_durable && failure.as_ref().is_none_or(Error::is_unknown_outcome);
         self.record.is_remembered = may_be_made && self.record.options.request_id.is_some() && self.is_write();

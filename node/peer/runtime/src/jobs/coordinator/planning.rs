@@ -109,9 +109,14 @@ impl CoordinatorState {
 
     /// What answers the planner's questions. All runs of a write are planned as its first job.
     pub(super) fn tables(&self, is_repeated: bool) -> Arc<Tables> {
+        let tables = Tables::of(&self.jobs, query_of(&self.work), self.planned_job(is_repeated));
+        Arc::new(tables.noting_writes(self.settlement.planner_wrote.clone()))
+    }
+
+    pub(super) fn planned_job(&self, is_repeated: bool) -> PlannedJob {
         let (id, priority, caller) =
             (self.record.first_run().job, self.record.options.priority, self.record.caller.clone());
-        let planned = PlannedJob {
+        PlannedJob {
             id,
             priority,
             is_repeated,
@@ -121,9 +126,7 @@ impl CoordinatorState {
             reach: Reach::ALL,
             rust: self.work.as_rust().map(|job| RustJob { request: Default::default(), ..job.clone() }),
             terms: self.record.terms.clone(),
-        };
-        let tables = Tables::of(&self.jobs, query_of(&self.work), planned);
-        Arc::new(tables.noting_writes(self.settlement.planner_wrote.clone()))
+        }
     }
 
     pub(super) fn planned(&mut self, planned: Result<(Arc<JobPlan>, Arc<Tables>)>) -> Vec<Action> {
@@ -328,8 +331,11 @@ impl CoordinatorState {
                 stages.for_each(|(traits, at)| job.allow_prefetch(StageId(at), traits.prefetch_bytes_min));
             }
         }
-        if self.may_stream_answer() {
-            job.allow_answer_stream();
+        match self.record.terms.early_results {
+            _ if !self.may_stream_answer() => {}
+            Some(order) if plan.stages.last().is_some_and(|stage| stage.partitions > 1) => job.stream_answer(order),
+            _ if self.is_rust() => {}
+            _ => job.allow_answer_stream(),
         }
         if self.has_cached_scans() {
             self.scan_keys = match self.work.as_rust() {

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 use shoal_types::{OutputId, ProgramReport, StageId};
 
+use super::CoordinatorState;
+
 /// The report of the latest finished attempt of each task, unless it is empty.
 #[derive(Debug, Default)]
 pub(crate) struct TaskReports(BTreeMap<(StageId, u32), ProgramReport>);
@@ -22,11 +24,25 @@ impl TaskReports {
         }
     }
 
-    /// The sum over all tasks, with failures in the order of the input.
-    pub(crate) fn total(&self) -> ProgramReport {
+    /// The sum over the tasks that `counts` accepts, with failures in the order of the input.
+    fn total(&self, counts: impl Fn(StageId, u32) -> bool) -> ProgramReport {
         let mut total = ProgramReport::default();
-        self.0.values().for_each(|report| total.merge(report));
+        self.0.iter().filter(|(task, _)| counts(task.0, task.1)).for_each(|(_, report)| total.merge(report));
         total
+    }
+}
+
+impl CoordinatorState {
+    /// What the job's tasks have reported, without those that an early stop has dropped.
+    pub(super) fn task_reports(&self) -> ProgramReport {
+        self.program_reports
+            .total(|stage, partition| self.job.as_ref().is_none_or(|job| job.has_task(stage, partition)))
+    }
+
+    pub(super) fn counters(&self) -> BTreeMap<String, u64> {
+        let report = if self.is_rust() { self.task_reports() } else { ProgramReport::default() };
+        let own = report.counters.into_iter().filter(|((group, _), _)| group == ProgramReport::PIPELINE);
+        own.map(|((_, name), sum)| (name, sum.cast_unsigned())).collect()
     }
 }
 
@@ -45,8 +61,8 @@ mod tests {
         for (partition, attempt) in [(0, 0), (0, 1), (1, 0)] {
             reports.record(OutputId { task: task(partition), attempt }, failed.clone());
         }
-        assert_eq!(reports.total().failed, 2);
+        assert_eq!(reports.total(|_, _| true).failed, 2);
         reports.record(OutputId { task: task(1), attempt: 1 }, ProgramReport::default());
-        assert_eq!(reports.total().failed, 1);
+        assert_eq!(reports.total(|_, _| true).failed, 1);
     }
 }

@@ -67,6 +67,15 @@ impl CoordinatorState {
         }
     }
 
+    /// The statement is all that the job writes, so its refusal rules the write out.
+    pub(super) fn statement_failed(&mut self, error: Error) -> Vec<Action> {
+        if !is_refusal(&error) {
+            return vec![Action::Failed(error)];
+        }
+        self.end_with(error.for_users());
+        Vec::new()
+    }
+
     /// Whether the job is a client's write.
     pub(super) fn is_write(&self) -> bool {
         !matches!(self.origin, JobOrigin::Subquery { .. }) && self.jobs.is_write(&self.work)

@@ -75,6 +75,7 @@ impl CoordinatorState {
             scanned_local_bytes: 0,
             scanned_remote_bytes: 0,
             fetched_bytes: 0,
+            counters: self.counters(),
             events: Vec::new(),
         };
         for (_, report) in self.job.iter().flat_map(|job| job.reports()) {

@@ -89,11 +89,7 @@ impl Jobs {
         match work {
             JobWork::Source { source, query } if !self.capabilities.has_engine() => {
                 let (source, title) = (source.clone(), query.sql.chars().take(200).collect());
-                let without_engine = Error::invalid(
-                    "no live peer of this release has the query engine",
-                    "add a peer of the same release with: shoal up --invite",
-                );
-                self.call_engine(Request::ActorJob { caller, source, title, options }, without_engine).await
+                self.call_engine(Request::ActorJob { caller, source, title, options }).await
             }
             _ => {
                 let submitted =

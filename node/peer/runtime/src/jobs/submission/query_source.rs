@@ -1,4 +1,4 @@
-//! Runs the query source of a Rust pipeline on a peer with the engine, and deletes its rows when the job is over.
+//! Runs the statements of a Rust pipeline on a peer with the engine, and deletes their rows when the job is over.
 //!
 //! See `docs/design/sources-and-sinks.md`.
 
@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use shoal_messages::{Capability, Request, Response};
 use shoal_objects::metadata::conditional_write::PutCondition;
-use shoal_types::{Caller, Error, JobId, JobOptions, JobState, JobWork, ObjectEntry, Query, Result};
+use shoal_types::{
+    Caller, Error, JobId, JobOptions, JobState, JobWork, ObjectEntry, PeerId, Query, QuerySource, Result,
+};
 
 use crate::jobs::Jobs;
 use crate::jobs::submission::Admission;
@@ -35,6 +37,13 @@ pub fn query_rows_folder(job: JobId) -> String {
     format!("{FOLDER}{job}/")
 }
 
+pub(super) fn no_engine() -> Error {
+    Error::invalid(
+        "SQL, tables and URLs need the query engine, and no live peer of this release has it",
+        "add a peer of the same release with: shoal up --invite",
+    )
+}
+
 impl Jobs {
     /// Starts a statement of a job that is being planned: here, or else on a peer with the engine.
     pub(super) async fn submit_statement(
@@ -44,19 +53,12 @@ impl Jobs {
         options: JobOptions,
     ) -> Result<JobId> {
         match work {
-            JobWork::Source { source, .. }
-                if !self.capabilities.has_engine() && matches!(owner.caller, Caller::Owner) =>
-            {
-                let sql = String::from_utf8_lossy(&source.bytes).into_owned();
-                let without_engine = Error::invalid(
-                    "the pipeline reads a SQL query, and no live peer of this release has the query engine",
-                    "add a peer of the same release with: shoal up --invite; or read files with Sources::csv or Sources::json",
-                );
-                self.call_engine(Request::QuerySource { owner: owner.id, sql, options }, without_engine).await
-            }
             JobWork::Source { source, .. } if owner.rust.is_some() && matches!(owner.caller, Caller::Owner) => {
-                let sql = String::from_utf8_lossy(&source.bytes).into_owned();
-                self.clone().start_query_source(owner.id, sql, options).await
+                let source = source.clone();
+                match self.capabilities.has_engine() {
+                    true => self.clone().start_query_source(owner.id, source, options).await,
+                    false => self.call_engine(Request::QuerySource { owner: owner.id, source, options }).await,
+                }
             }
             _ => {
                 let caller = owner.caller.clone();
@@ -66,15 +68,20 @@ impl Jobs {
         }
     }
 
-    /// Tries the peers with the engine in turn. The request id makes all tries one job.
-    pub(super) async fn call_engine(&self, request: Request, without_engine: Error) -> Result<JobId> {
+    /// The live peers with the engine.
+    pub(super) async fn engine_peers(&self) -> Vec<PeerId> {
         let engines = || self.capabilities.peers_with(&Capability::engine());
         let deadline = self.ports.clock.now() + ENGINE_WAIT;
         while engines().is_empty() && self.ports.clock.now() < deadline {
             self.ports.clock.sleep(PAUSE_MIN).await;
         }
-        let mut failure = without_engine;
-        for peer in engines().into_keys() {
+        engines().into_keys().collect()
+    }
+
+    /// Tries the peers with the engine in turn. The request id makes all tries one job.
+    pub(super) async fn call_engine(&self, request: Request) -> Result<JobId> {
+        let mut failure = no_engine();
+        for peer in self.engine_peers().await {
             match self.call(peer, request.clone()).await {
                 Ok(Response::Job(job)) => return Ok(job),
                 Ok(_) => {}
@@ -88,15 +95,20 @@ impl Jobs {
     pub(crate) async fn serve_query_source(
         self: Arc<Self>,
         owner: JobId,
-        sql: String,
+        source: QuerySource,
         options: JobOptions,
     ) -> Result<Response> {
-        Ok(Response::Job(self.start_query_source(owner, sql, options).await?))
+        Ok(Response::Job(self.start_query_source(owner, source, options).await?))
     }
 
     /// Starts the statement here. This peer also deletes the rows, since the program may exit with its job.
-    async fn start_query_source(self: Arc<Self>, owner: JobId, sql: String, options: JobOptions) -> Result<JobId> {
-        let work = JobWork::Query(Query::new(sql));
+    async fn start_query_source(
+        self: Arc<Self>,
+        owner: JobId,
+        source: QuerySource,
+        options: JobOptions,
+    ) -> Result<JobId> {
+        let work = JobWork::Source { source, query: Query::new(format!("a statement of job {owner}")) };
         let answer = self.submit(Caller::Owner, work, options, Arc::default(), Vec::new()).await?;
         let job = answer.job;
         self.clone().spawn("query source", async move {

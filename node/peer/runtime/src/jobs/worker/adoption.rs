@@ -44,7 +44,10 @@ impl WorkerState {
 
     /// Frees outputs, and offers them to no later coordinator.
     pub(super) fn drop_outputs(&mut self, outputs: &[OutputId]) {
-        outputs.iter().for_each(|output| self.jobs.ports.compute.drop_output(*output));
+        for output in outputs {
+            self.jobs.ports.compute.drop_output(*output);
+            self.jobs.ports.rust.iter().for_each(|rust| rust.drop_output(*output));
+        }
         if let Some(history) = outputs.first().and_then(|first| self.histories.get_mut(&first.task.job)) {
             history.finished.retain(|(_, output, _)| !outputs.contains(output));
         }

@@ -192,6 +192,9 @@ impl TaskIo for WorkerIo {
 impl TaskRunner {
     /// Answers [`shoal_messages::Request::Fitness`].
     pub(crate) async fn fitness_here(self: &Arc<Self>, needs: ProgramNeeds) -> Fitness {
+        if let Some(fitness) = self.node.ports.rust.as_ref().and_then(|rust| rust.fitness(&needs)) {
+            return fitness;
+        }
         match self.node.ports.compute.programs() {
             Some(programs) => programs.fitness(needs, Arc::new(WorkerIo::new(self.clone()))).await,
             None => Fitness::Unfit(

@@ -45,6 +45,11 @@ impl Peer {
         Self { terms: Arc::new(terms), ..self.clone() }
     }
 
+    /// The terms of the jobs that it submits.
+    pub fn terms(&self) -> &JobTerms {
+        &self.terms
+    }
+
     /// Sets the memory for the answers that this peer keeps, and drops those that it has. With 0 it keeps none, and
     /// computes each query that it takes.
     pub fn limit_answer_cache(&self, bytes_max: u64) {
@@ -70,6 +75,13 @@ impl Peer {
         }
         self.require_mesh().await?;
         self.services.jobs.submit(self.caller.clone(), work, options, self.terms.clone(), files).await
+    }
+
+    /// Runs a statement on any peer with the engine, and returns its rows as the blocks that Rust programs read.
+    pub async fn statement_rows(&self, source: QuerySource, title: String, options: JobOptions) -> Result<Vec<u8>> {
+        self.caller.check_admin("run SQL as the owner of the mesh")?;
+        self.require_mesh().await?;
+        self.services.jobs.statement_rows(source, title, options).await
     }
 
     /// Follows the job that the caller has submitted under this id, if it has a record.

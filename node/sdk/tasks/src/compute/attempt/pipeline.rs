@@ -5,13 +5,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use shoal_types::{Error, Result};
+use shoal_types::{Error, ProgramReport, Result};
 
 use super::Attempt;
 use crate::compute::{Finished, Shared};
 use crate::fragment::TaskScope;
 use crate::pipeline::context::{TaskContext, TaskState};
-use crate::pipeline::graph::Graph;
+use crate::pipeline::counters::count_during;
+use crate::pipeline::graph::{Graph, StageRole};
 use crate::pipeline::step::{Action, PipelineInput, StageOrder};
 use crate::run::Run;
 use crate::task::TaskIdentity;
@@ -77,13 +78,18 @@ impl Attempt {
         context.set_place(format!("in partition {partition} of the stage '{}'", outline.title));
         let mut next_input = 0;
         for count in order.sides {
-            let runs = self.fetch_inputs(next_input..next_input + count, partition, &context.scratch).await?;
+            let mut pins = self.pins(next_input..next_input + count)?;
+            if order.reads_one_output && next_input == 0 {
+                pins = vec![*pins.get(partition as usize).ok_or_else(|| Error::bug("a task lacks its input"))?];
+            }
+            let runs =
+                self.fetch_pins(pins, if order.reads_one_output { 0 } else { partition }, &context.scratch).await?;
             context.sides.get_mut().push(runs);
             next_input += count;
         }
         let splitters = self.fetch_inputs(next_input..self.spec.inputs.len(), 0, &context.scratch).await?;
         context.splitters = splitters.into_iter().collect();
-        self.run_in_context(task, context, move |context| (graph.stages[order.stage].run)(context)).await
+        self.run_in_context(task, context, move |context| run_and_report(&graph, order.stage, context)).await
     }
 
     fn context(&self, task: &TaskIdentity, order: &StageOrder, part: Bytes) -> TaskContext {
@@ -121,6 +127,24 @@ impl Attempt {
         self.traffic.scanned_remote_bytes += remote_bytes;
         Ok(finished)
     }
+}
+
+/// Runs a task. If it succeeds, its bad records are published and its counts are reported.
+fn run_and_report(graph: &Graph, stage: usize, task: &Rc<TaskContext>) -> Result<Finished> {
+    let (outline, names) = (&graph.outline.stages[stage], &graph.outline.counters);
+    let (finished, counts) = count_during(names.len(), || task.run(|| (graph.stages[stage].run)(task)));
+    let finished = finished?;
+    if outline.role != StageRole::Sample {
+        let none = outline.diverts_to.iter().map(|folder| (folder.clone(), 0));
+        let diverted = none.chain(task.publish_diverted(outline.origin)?);
+        let diverted = diverted.map(|(folder, records)| (format!("diverted to {folder}/"), records));
+        let mut report = ProgramReport::default();
+        for (name, count) in names.iter().cloned().zip(counts).chain(diverted) {
+            report.count(ProgramReport::PIPELINE, &name, i64::try_from(count).unwrap_or(i64::MAX));
+        }
+        task.io.report_programs(ProgramReport::PIPELINE, report);
+    }
+    Ok(finished)
 }
 
 fn other_graph(task: &TaskIdentity) -> Error {

@@ -1,37 +1,41 @@
-//! Encodes rows as JSON lines, CSV or plain lines.
+//! Encodes rows as JSON lines, CSV, plain lines or typed blocks.
 
 use bytes::Bytes;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
+use shoal_columns::BlockWriter;
 use shoal_types::{Error, Result};
 
 use super::csv::CsvWriter;
 use crate::Value;
-use crate::encoding::{encode, encode_json};
+use crate::encoding::{Canonical, encode, encode_json};
 use crate::pipeline::files::shape::Shape;
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(super) enum TextFormat {
+pub(super) enum RowFormat {
     Json,
     Csv,
     Lines,
+    Columns,
 }
 
 pub(super) enum RowEncoder {
     Json { is_pair: bool, buffer: Vec<u8> },
     Csv(CsvWriter),
     Lines { buffer: Vec<u8> },
+    Columns(BlockWriter),
 }
 
 impl RowEncoder {
-    pub(super) fn new<T: Value>(format: TextFormat) -> Result<Self> {
+    pub(super) fn new<T: Value>(format: RowFormat) -> Result<Self> {
         let shape = Shape::of::<T>();
         // Serde does not tell a pair from an array of two.
         let is_pair = shape == Shape::Tuple(2) && std::any::type_name::<T>().starts_with('(');
         Ok(match format {
-            TextFormat::Json => Self::Json { is_pair, buffer: Vec::new() },
-            TextFormat::Csv => Self::Csv(CsvWriter::new(shape, is_pair)?),
-            TextFormat::Lines => Self::Lines { buffer: Vec::new() },
+            RowFormat::Json => Self::Json { is_pair, buffer: Vec::new() },
+            RowFormat::Csv => Self::Csv(CsvWriter::new(shape, is_pair)?),
+            RowFormat::Lines => Self::Lines { buffer: Vec::new() },
+            RowFormat::Columns => Self::Columns(BlockWriter::new::<T>()?),
         })
     }
 
@@ -44,6 +48,7 @@ impl RowEncoder {
                 push_object(buffer, *is_pair, text);
             }
             Self::Csv(writer) => writer.write(row, text)?,
+            Self::Columns(writer) => return writer.push(&Canonical(row), text),
             Self::Lines { buffer } => {
                 buffer.clear();
                 encode(row, buffer)?;
@@ -55,11 +60,14 @@ impl RowEncoder {
     }
 
     /// The start of a file with the rows so far.
-    pub(super) fn header(&self) -> Bytes {
+    pub(super) fn header(&self) -> Result<Bytes> {
+        let mut header = Vec::new();
         match self {
-            Self::Csv(writer) => writer.header().into(),
-            Self::Json { .. } | Self::Lines { .. } => Bytes::new(),
+            Self::Csv(writer) => return Ok(writer.header().into()),
+            Self::Columns(writer) => writer.columns().encode(&mut header)?,
+            Self::Json { .. } | Self::Lines { .. } => {}
         }
+        Ok(header.into())
     }
 }
 

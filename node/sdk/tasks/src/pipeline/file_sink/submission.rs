@@ -2,7 +2,7 @@
 
 use shoal_types::Error;
 
-use super::{FileSink, TextFormat};
+use super::{FileSink, RowFormat};
 use crate::Submission;
 use crate::pipeline::destination::Destination;
 use crate::request::JobInput;
@@ -13,15 +13,15 @@ impl<T> Submission<T> {
     /// The columns are a struct's fields, `key` and `value` for a pair, `column_1`, `column_2`, … for another tuple, and
     /// `value` for anything else. `None` is an empty field, and a nested value is JSON.
     pub fn store_csv(self, folder: &str) -> Submission<String> {
-        self.store_in(folder).with_format(Some(TextFormat::Csv), "csv")
+        self.store_in(folder).with_format(Some(RowFormat::Csv), "csv")
     }
 
     /// Like [`Submission::store_csv`], and replaces all that is in the folder.
     pub fn overwrite_csv(self, folder: &str) -> Submission<String> {
-        self.overwrite(folder).with_format(Some(TextFormat::Csv), "csv")
+        self.overwrite(folder).with_format(Some(RowFormat::Csv), "csv")
     }
 
-    fn with_format(mut self, format: Option<TextFormat>, ending: &str) -> Self {
+    fn with_format(mut self, format: Option<RowFormat>, ending: &str) -> Self {
         self.request = self.request.and_then(|mut request| {
             let (JobInput::Pipeline(input), Some(output)) = (&mut request.input, &mut request.head.output) else {
                 let what = "only a pipeline stores CSV, lines or named files";
@@ -40,12 +40,12 @@ impl Submission<String> {
     ///
     /// A string that contains `\n` fails the job, since it would be read back as several rows.
     pub fn store_lines(self, folder: &str) -> Self {
-        self.without_destination().store_in(folder).with_format(Some(TextFormat::Lines), "txt")
+        self.without_destination().store_in(folder).with_format(Some(RowFormat::Lines), "txt")
     }
 
     /// Like [`Submission::store_lines`], and replaces all that is in the folder.
     pub fn overwrite_lines(self, folder: &str) -> Self {
-        self.without_destination().overwrite(folder).with_format(Some(TextFormat::Lines), "txt")
+        self.without_destination().overwrite(folder).with_format(Some(RowFormat::Lines), "txt")
     }
 
     /// A stored job gives strings too, whatever its rows are.

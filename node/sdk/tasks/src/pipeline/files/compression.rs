@@ -45,7 +45,13 @@ pub(super) fn decompress(mut file: InputFile) -> Result<Box<dyn Read>> {
 
 /// Returns up to `bytes_max` bytes of the text of an object that is in memory.
 pub(crate) fn decompress_whole(name: &str, content: Bytes, bytes_max: u64) -> Result<Vec<u8>> {
-    let file = FileChunks { name: name.into(), bytes: content.len() as u64, inline: content, chunks: Vec::new() };
+    let file = FileChunks {
+        name: name.into(),
+        bytes: content.len() as u64,
+        inline: content,
+        chunks: Vec::new(),
+        remote: None,
+    };
     let file = InputFile::new(file, Rc::new(|_, _| Err(Error::bug("a file in memory has no chunks"))));
     let mut text = Vec::new();
     let read = decompress(file.clone())?.take(bytes_max).read_to_end(&mut text);

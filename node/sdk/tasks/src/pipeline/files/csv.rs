@@ -6,13 +6,13 @@ mod layout;
 mod row;
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use serde::de::DeserializeOwned;
-use shoal_text::csv::{RecordFit, RecordParser, STRAY_QUOTE};
+use shoal_text::csv::{RecordFit, RecordParser, STRAY_QUOTE, Syntax};
 use shoal_types::{Error, Result};
 
 use self::columns::Columns;
-pub(crate) use self::field::QUERY_NULL;
 use self::field::{RowError, Spelling};
 pub(super) use self::layout::Layout;
 use self::row::Row;
@@ -40,6 +40,7 @@ struct Reader {
     text: Text,
     /// The parser's position at which the rest of the text begins.
     position: u64,
+    syntax: Syntax,
     records: RecordParser,
     /// The first of the parsed records that has not been read.
     next_record: usize,
@@ -64,8 +65,10 @@ impl<T: DeserializeOwned> CsvRows<T> {
         for record in reader.next_record..reader.records.len() {
             reader.next_record = record + 1;
             if reader.is_row(record)? {
-                let row = Row::new(&texts, record, &reader.columns, &reader.spelling).read();
-                self.rows.push_back(row.map_err(|error| reader.describe(record, &error))?);
+                match Row::new(&texts, record, &reader.columns, &reader.spelling).read() {
+                    Ok(row) => self.rows.push_back(row),
+                    Err(error) => reader.reject_row(record, &error)?,
+                }
             }
         }
         Ok(true)
@@ -110,10 +113,8 @@ impl Reader {
                 return Err(text.error_at(layout.first.start + quote as usize, STRAY_QUOTE, QUOTE_HINT));
             }
         }
-        let columns = Columns::bind(&layout, shape, options).map_err(|error| match options.is_query {
-            true => query_error(&error.to_string()),
-            false => split.open(read).bad_data(format!("line {}: {error}", layout.first_line), error.hint()),
-        })?;
+        let columns = Columns::bind(&layout, shape, options)
+            .map_err(|error| split.open(read).bad_data(format!("line {}: {error}", layout.first_line), error.hint()))?;
         if let Some((offset, line)) = layout.ambiguous_comment
             && !columns.has_header
             && offset < columns.rows_start
@@ -131,10 +132,18 @@ impl Reader {
             decimal_mark: layout.decimal_mark,
             is_spaced: layout.is_spaced,
             is_single_column: columns.names.len() == 1,
-            is_query: options.is_query,
         };
         let records = RecordParser::new(layout.syntax);
-        Ok(Self { text, position: 0, records, next_record: 0, columns, spelling, pads: options.pads })
+        Ok(Self {
+            text,
+            position: 0,
+            syntax: layout.syntax,
+            records,
+            next_record: 0,
+            columns,
+            spelling,
+            pads: options.pads,
+        })
     }
 
     /// Replaces the parsed records by the next ones. Returns `false` if there are none.
@@ -149,7 +158,11 @@ impl Reader {
             if !self.text.is_complete() {
                 self.text.fill()?;
             } else if self.records.is_open() {
-                return Err(self.text.error_at(0, "a quote is not closed", QUOTE_HINT));
+                // The rest of any other file may hold many good records.
+                return match self.text.is_truncated() {
+                    true => self.reject_truncated_end().map(|()| false),
+                    false => Err(self.text.error_at(0, "a quote is not closed", QUOTE_HINT)),
+                };
             } else {
                 self.records.finish();
                 return Ok(!self.records.is_empty());
@@ -167,46 +180,50 @@ impl Reader {
 
     #[inline]
     fn is_row(&self, record: usize) -> Result<bool> {
+        if self.text.reject_flawed(|| self.range_of(record))? {
+            return Ok(false);
+        }
         match self.records.fit(record, self.columns.names.len(), self.pads) {
             RecordFit::Row => Ok(true),
             RecordFit::Blank => Ok(false),
-            RecordFit::Ragged | RecordFit::StrayQuote => Err(self.describe_malformed(record)),
+            RecordFit::Ragged | RecordFit::StrayQuote => self.reject_malformed(record).map(|()| false),
         }
     }
 
     #[cold]
-    fn describe_malformed(&self, record: usize) -> Error {
+    fn reject_malformed(&self, record: usize) -> Result<()> {
+        let range = self.range_of(record);
         if let Some(quote) = self.records.stray_quote(record) {
-            return self.error_at(quote, STRAY_QUOTE, QUOTE_HINT);
+            return self.text.reject(range, (quote - self.position) as usize, STRAY_QUOTE, QUOTE_HINT);
         }
         let (found, wanted) = (self.records.width(record), self.columns.names.len());
         let what = format!("the row has {found} fields, and the file has {wanted} columns");
         let hint = "fix the line, or set delimiter, skip_lines or null_padding in CsvOptions";
-        self.error_at(self.records.position_of(record), &what, hint)
+        self.text.reject(range.clone(), range.start, &what, hint)
     }
 
     #[cold]
-    fn describe(&self, record: usize, error: &RowError) -> Error {
-        let names = &self.columns.names;
+    fn reject_row(&self, record: usize, error: &RowError) -> Result<()> {
+        let (names, range) = (&self.columns.names, self.range_of(record));
         let what = match error.column() {
             Some(at) => format!("column '{}': {error}", names[at]),
             None => format!("{error}; the columns are {}", columns::list(names)),
         };
-        match self.spelling.is_query {
-            true => query_error(&what),
-            false => self.error_at(self.records.position_of(record), &what, error.hint()),
-        }
+        self.text.reject(range.clone(), range.start, &what, error.hint())
     }
 
-    fn error_at(&self, position: u64, what: &str, hint: &str) -> Error {
-        self.text.error_at((position - self.position) as usize, what, hint)
+    /// Diverts the open record in which a truncated file ends. Nothing is left to read afterwards.
+    fn reject_truncated_end(&mut self) -> Result<()> {
+        let bytes = self.text.rest().len();
+        self.text.reject(0..bytes, 0, "", "")?;
+        self.text.consume(bytes);
+        (self.records, self.position) = (RecordParser::new(self.syntax), 0);
+        Ok(())
     }
-}
 
-/// The files of a query are temporary, so their names and lines would not help.
-fn query_error(what: &str) -> Error {
-    Error::invalid(
-        format!("the rows of the query do not fit the Rust type: {what}"),
-        "name columns with AS, convert them with CAST, and use Option for those with NULLs",
-    )
+    /// Where a record lies in the rest of the text.
+    fn range_of(&self, record: usize) -> Range<usize> {
+        let offset = |record| (self.records.position_of(record) - self.position) as usize;
+        offset(record)..offset(record + 1)
+    }
 }

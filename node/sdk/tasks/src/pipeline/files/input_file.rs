@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use shoal_types::{ChunkId, ChunkRef, Error, Result};
+use shoal_types::{ChunkId, ChunkRef, Error, RemoteFile, Result};
 
 /// A fetch after a seek has the least size. Sequential reading doubles it up to the greatest.
 const FETCH_BYTES_MIN: u64 = 64 << 10;
@@ -24,6 +24,8 @@ pub(super) struct FileChunks {
     pub(super) inline: Bytes,
     /// Each chunk with its offset, in order.
     pub(super) chunks: Vec<(u64, ChunkRef)>,
+    /// Set if it lies in another store. Its chunks then stand for its blocks.
+    pub(super) remote: Option<RemoteFile>,
 }
 
 /// An object of any size, as [`Read`], [`BufRead`] and [`Seek`].

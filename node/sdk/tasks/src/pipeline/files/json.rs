@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 
 use serde::de::{DeserializeOwned, IgnoredAny};
-use shoal_types::{Error, Result};
+use shoal_types::Result;
 
 use super::TextOptions;
 use super::input_file::ReadChunk;
@@ -49,24 +49,18 @@ impl<T: DeserializeOwned> JsonRows<T> {
     }
 
     fn read(&mut self) -> Result<Option<T>> {
-        if !find_value(&mut self.text, &mut self.place)? {
-            return Ok(None);
-        }
-        loop {
-            let rest = self.text.rest();
-            let mut values = serde_json::Deserializer::from_str(rest).into_iter::<T>();
-            match values.next().transpose() {
-                // A number at the end of the window may go on.
-                Ok(row) if values.byte_offset() < rest.len() || self.text.is_complete() => {
-                    self.text.consume(values.byte_offset());
+        while find_value(&mut self.text, &mut self.place)? {
+            let end = match parse::<T>(&mut self.text)? {
+                Ok((row, end)) if !self.text.reject_flawed(|| 0..end)? => {
+                    self.text.consume(end);
                     return Ok(row);
                 }
-                Err(error) if self.text.is_complete() || !is_truncated(rest, &error) => {
-                    return Err(describe(&self.text, &error));
-                }
-                Ok(_) | Err(_) => self.text.fill()?,
-            }
+                Ok((_, end)) => end,
+                Err(error) => reject(&mut self.text, &mut self.place, &error)?,
+            };
+            self.text.consume(end);
         }
+        Ok(None)
     }
 }
 
@@ -76,6 +70,46 @@ impl<T: DeserializeOwned> Iterator for JsonRows<T> {
     fn next(&mut self) -> Option<Self::Item> {
         self.read().transpose()
     }
+}
+
+/// Parses the value with which the rest begins, and returns its length.
+#[inline]
+fn parse<T: DeserializeOwned>(text: &mut Text) -> Result<serde_json::Result<(Option<T>, usize)>> {
+    loop {
+        let rest = text.rest();
+        let mut values = serde_json::Deserializer::from_str(rest).into_iter::<T>();
+        match values.next().transpose() {
+            // A number at the end of the window may go on.
+            Ok(row) if values.byte_offset() < rest.len() || text.is_complete() => {
+                return Ok(Ok((row, values.byte_offset())));
+            }
+            Err(error) if text.is_complete() || !is_truncated(rest, &error) => return Ok(Err(error)),
+            Ok(_) | Err(_) => text.fill()?,
+        }
+    }
+}
+
+/// Diverts the record with which the rest begins, and returns its length. It is the value if that is well-formed, and
+/// otherwise its first line. A malformed array cannot be read on.
+#[cold]
+fn reject(text: &mut Text, place: &mut Place, error: &serde_json::Error) -> Result<usize> {
+    let (offset, what, hint) = describe(text, error);
+    let end = match text.diverts().then(|| parse::<IgnoredAny>(text)).transpose()? {
+        Some(Ok((_, end))) if *place != Place::NoArray || text.rest().starts_with(['{', '[']) => end,
+        Some(_) if *place == Place::NoArray => loop {
+            match text.rest().find('\n') {
+                Some(end) => break end,
+                None if text.is_complete() => break text.rest().len(),
+                None => text.fill()?,
+            }
+        },
+        Some(_) if text.is_truncated() => {
+            *place = Place::NoArray;
+            text.rest().len()
+        }
+        _ => return Err(text.error_at(offset, what, hint)),
+    };
+    text.reject(0..end, offset, &what, hint).map(|()| end)
 }
 
 /// Skips whitespace and the punctuation of an array. Returns whether a value follows.
@@ -96,6 +130,7 @@ fn find_value(text: &mut Text, place: &mut Place) -> Result<bool> {
                 *place = Place::AfterElement;
                 return Ok(true);
             }
+            (_, Some(_)) if text.is_truncated() && text.rest().chars().nth(1).is_none() => return Ok(true),
             _ => return Err(text.error_at(0, "the array of rows is malformed or truncated", "fix the file")),
         };
         text.consume(1);
@@ -111,14 +146,15 @@ fn line_start(rest: &str, error: &serde_json::Error) -> usize {
     rest.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum()
 }
 
-fn describe(text: &Text, error: &serde_json::Error) -> Error {
+/// Returns an error's offset in the rest, its message and its remedy.
+fn describe(text: &Text, error: &serde_json::Error) -> (usize, String, &'static str) {
     if error.is_eof() {
         let hint = "complete the value; if only some values span lines, read the file with from.partitions(1)";
-        return text.error_at(0, "the value that begins here does not end", hint);
+        return (0, "the value that begins here does not end".into(), hint);
     }
     let message = error.to_string();
     let position = format!(" at line {} column {}", error.line(), error.column());
     let what = format!("{} (near column {})", message.trim_end_matches(&position), error.column());
-    let hint = "fix the line or the Rust type; to skip bad lines, read Sources::lines and parse them in filter_map";
-    text.error_at(line_start(text.rest(), error), what, hint)
+    let hint = "fix the line or the Rust type; to go on without bad records, use Sources::divert_errors";
+    (line_start(text.rest(), error), what, hint)
 }

@@ -30,9 +30,11 @@ impl Iterator for Lines {
                 None if rest.is_empty() => return None,
                 None => (rest, rest.len()),
             };
-            let line = line.to_owned();
+            let line = self.0.reject_flawed(|| 0..bytes).map(|is_flawed| (!is_flawed).then(|| line.to_owned()));
             self.0.consume(bytes);
-            return Some(Ok(line));
+            if let Some(line) = line.transpose() {
+                return Some(line);
+            }
         }
     }
 }

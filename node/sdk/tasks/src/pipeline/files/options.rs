@@ -26,8 +26,6 @@ pub struct CsvOptions {
     pub(super) ignores_quotes: bool,
     pub(super) pads: bool,
     pub(super) is_verbatim: bool,
-    /// Whether the engine has written the file for a query source.
-    pub(super) is_query: bool,
 }
 
 impl TextOptions {
@@ -101,11 +99,6 @@ impl CsvOptions {
     pub fn encoding(mut self, name: &str) -> Self {
         self.text = self.text.encoding(name);
         self
-    }
-
-    /// The dialect in which the engine writes the rows of a query source.
-    pub(crate) fn of_query() -> Self {
-        Self { is_query: true, ..Self::new() }.delimiter(b',').header(true).encoding("utf-8")
     }
 }
 

@@ -3,18 +3,19 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use shoal_chunker::CutLimits;
-use shoal_ports::{Planning, TableFile};
+use shoal_ports::{Planning, TableFile, TableSource};
 use shoal_text::csv::delimiter::{HEAD_BYTES, separator};
 use shoal_text::encoding::mark_bytes;
-use shoal_types::{ChunkRef, Error, Format, Result, wire};
+use shoal_types::{ChunkRef, Error, Format, RemoteFile, Result, wire};
 
 use super::boundary::LOOKBACK_BYTES_MAX;
 use super::csv::Layout;
 use super::input_file::{FileChunks, ReadChunk};
-use super::text::{RECORD_BYTES_MAX, choose_encoding};
+use super::text::{Divert, RECORD_BYTES_MAX, choose_encoding};
 use super::{InputFile, RowFormat, compression, json};
 use crate::pipeline::source::{PlanContext, SourcePart};
 
@@ -38,12 +39,15 @@ const FOLLOWING_CHUNKS_MAX: usize = 64;
 const HEADS_AT_ONCE: usize = 8;
 
 /// The records of one file that begin in a range of its bytes.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Split {
     pub(super) file: FileChunks,
     pub(super) range: Range<u64>,
     /// `None` if the split is the whole file.
     pub(super) division: Option<Division>,
+    /// Its task sets this if bad records do not fail the job.
+    #[serde(skip)]
+    pub(super) divert: Option<Divert>,
 }
 
 /// What the first bytes of a file say that the readers of all its splits need.
@@ -100,6 +104,9 @@ pub(super) fn count_tasks(bytes: u64, format: &RowFormat, limits: CutLimits) -> 
 }
 
 async fn read_head(file: &FileChunks, planning: &dyn Planning) -> Result<Vec<u8>> {
+    if let Some(remote) = &file.remote {
+        return Ok(planning.read_remote(remote, 0..file.bytes.min(HEAD_BYTES as u64)).await?.into());
+    }
     let mut head = file.inline.to_vec();
     for (_, chunk) in file.overlapping(0..HEAD_BYTES as u64) {
         let end = chunk.bytes.min(HEAD_BYTES.saturating_sub(head.len()) as u32);
@@ -148,6 +155,16 @@ fn describe_task(group: &[(&PlannedFile, Range<u64>)]) -> Result<SourcePart> {
 
 impl PlannedFile {
     fn new(file: TableFile) -> Result<Self> {
+        if let TableSource::Remote(remote) = file.source {
+            let block = |range: Range<u64>| {
+                (range.start, ChunkRef { id: remote.block_id(range.start), bytes: (range.end - range.start) as u32 })
+            };
+            let chunks = RemoteFile::cut_at_blocks(0..remote.bytes).map(block).collect();
+            let format = Format::of_name(&file.name);
+            let file =
+                FileChunks { name: file.name, bytes: remote.bytes, inline: Bytes::new(), chunks, remote: Some(remote) };
+            return Ok(Self { file, format, division: None });
+        }
         let Some(manifest) = file.manifest() else {
             let hint = "put it there first, or read it with Sources::sql";
             return Err(Error::invalid(format!("'{}' is not in the mesh", file.name), hint));
@@ -157,6 +174,7 @@ impl PlannedFile {
             bytes: manifest.bytes,
             inline: manifest.inline.clone().unwrap_or_default(),
             chunks: manifest.offsets().map(|(offset, chunk)| (offset, chunk.clone())).collect(),
+            remote: None,
         };
         Ok(Self { file: chunks, format: manifest.format, division: None })
     }
@@ -176,7 +194,7 @@ impl PlannedFile {
         let has_forced_cut = self.file.chunks.iter().any(|(_, chunk)| chunk.bytes as usize == limits.max_bytes);
         let mut division = Division {
             encoding: encoding.name().to_owned(),
-            is_cut_at_records: self.format.is_text() && !has_forced_cut,
+            is_cut_at_records: self.format.is_text() && !has_forced_cut && self.file.remote.is_none(),
             has_quote_in_head: head.contains(&b'"'),
             preamble_bytes: 0,
             csv: None,
@@ -222,7 +240,7 @@ impl PlannedFile {
 
     fn split(&self, range: Range<u64>) -> Split {
         let Some(division) = self.division.clone().filter(|_| range != (0..self.file.bytes)) else {
-            return Split { file: self.file.clone(), range, division: None };
+            return Split { file: self.file.clone(), range, division: None, divert: None };
         };
         let (lookback, following) = match division.is_cut_at_records {
             true => (0, 1),
@@ -236,8 +254,9 @@ impl PlannedFile {
             bytes: self.file.bytes,
             inline: self.file.inline.clone(),
             chunks: chunks.iter().take(count).cloned().collect(),
+            remote: self.file.remote.clone(),
         };
-        Split { file, range, division: Some(division) }
+        Split { file, range, division: Some(division), divert: None }
     }
 }
 

@@ -10,9 +10,8 @@ use std::io::{Read, Seek, SeekFrom, Write};
 use bytes::Bytes;
 use shoal_chunker::CutLimits;
 use shoal_text::csv::delimiter::HEAD_BYTES;
-use shoal_types::{ChunkId, ChunkRef, Error, Format};
+use shoal_types::{ChunkId, ChunkRef, Format};
 
-use super::input_file::FileChunks;
 use super::splits::{PlannedFile, count_tasks, group_splits};
 use super::*;
 
@@ -41,7 +40,8 @@ impl Stored {
         let cutter = |format| shoal_chunker::cutter(None, name, format, limits);
         let mut cutter = cutter(Format::of(name, bytes)).or_else(|| cutter(Format::Bytes)).unwrap();
         let cuts = [cutter.push(Bytes::copy_from_slice(bytes)).unwrap(), cutter.finish().unwrap()].concat();
-        let mut file = FileChunks { name: name.into(), bytes: 0, inline: Bytes::new(), chunks: Vec::new() };
+        let mut file =
+            FileChunks { name: name.into(), bytes: 0, inline: Bytes::new(), chunks: Vec::new(), remote: None };
         let mut chunks = BTreeMap::new();
         for cut in cuts {
             let id = ChunkId::of(&cut);

@@ -1,7 +1,10 @@
 //! A sliding window over a file's text, decoded to UTF-8.
 
+use std::cell::OnceCell;
 use std::fmt::Display;
-use std::io::Read;
+use std::io::{ErrorKind, Read};
+use std::ops::Range;
+use std::rc::Rc;
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 use memchr::{memchr, memchr_iter};
@@ -12,9 +15,16 @@ use shoal_types::{Error, Result};
 use super::input_file::ReadChunk;
 use super::splits::Split;
 use super::{InputFile, TextOptions, boundary, compression};
+use crate::pipeline::diverted::BadRecord;
 
 /// A longer line or record is an error, so that a stray quote does not take all memory.
 pub(super) const RECORD_BYTES_MAX: usize = 64 << 20;
+
+const TRUNCATED: &str = "the compressed file is truncated here";
+const INVALID: &str = "it has bytes that are not valid in the file's encoding";
+
+/// Takes a bad record, so that reading goes on.
+pub(super) type Divert = Rc<dyn Fn(&BadRecord) -> Result<()>>;
 
 /// What becomes of bytes that are not valid in the file's encoding.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,6 +49,12 @@ pub(super) struct Text {
     dropped_lines: usize,
     /// The byte by which lines are counted.
     line_end: u8,
+    /// The lines before `start`; `None` if the task lacks their chunks.
+    earlier_lines: OnceCell<Option<usize>>,
+    divert: Option<Divert>,
+    /// While records are diverted: the offsets in the window at which U+FFFD stands for what could not be read.
+    flaws: Vec<(usize, &'static str)>,
+    is_truncated: bool,
 }
 
 impl Text {
@@ -63,6 +79,10 @@ impl Text {
             start,
             dropped_lines: 0,
             line_end: b'\n',
+            earlier_lines: OnceCell::new(),
+            divert: split.divert.clone(),
+            flaws: Vec::new(),
+            is_truncated: false,
         };
         text.read(HEAD_BYTES)?;
         let encoding = match &split.division {
@@ -101,6 +121,7 @@ impl Text {
         }
         self.dropped_lines += self.count_lines(self.consumed);
         self.window.drain(..self.consumed);
+        self.flaws.retain_mut(|(at, _)| at.checked_sub(self.consumed).map(|moved| *at = moved).is_some());
         self.consumed = 0;
         self.read(self.window.len().min(RECORD_BYTES_MAX - self.window.len()).max(HEAD_BYTES))?;
         self.decode()
@@ -109,14 +130,57 @@ impl Text {
     /// Builds an error that names the line of an offset in the rest.
     #[cold]
     pub(super) fn error_at(&self, offset: usize, what: impl Display, hint: &str) -> Error {
-        let line = 1 + self.dropped_lines + self.count_lines(self.consumed + offset);
-        let mut earlier = 0;
-        // A task far into a large file does not have the chunks before its own.
-        let place = match self.file.scan(0..self.start, |block| earlier += memchr_iter(b'\n', block).count()) {
-            Ok(()) => format!("line {}", earlier + line),
-            Err(_) => format!("line {line} after byte {}", self.start),
+        let place = match self.line_of(offset) {
+            (line, 0) => format!("line {line}"),
+            (line, start) => format!("line {line} after byte {start}"),
         };
         self.file.bad_data(format!("{place}: {what}"), hint)
+    }
+
+    pub(super) fn diverts(&self) -> bool {
+        self.divert.is_some()
+    }
+
+    /// Whether the text ends with the mark of a truncated file.
+    pub(super) fn is_truncated(&self) -> bool {
+        self.is_truncated
+    }
+
+    /// Diverts the record in a range of the rest, or else fails with the line of `offset`.
+    #[cold]
+    pub(super) fn reject(&self, record: Range<usize>, offset: usize, what: &str, hint: &str) -> Result<()> {
+        let Some(divert) = &self.divert else { return Err(self.error_at(offset, what, hint)) };
+        let (line, after_byte) = self.line_of(record.start);
+        divert(&BadRecord {
+            file: Some(self.file.name()),
+            line: Some(line),
+            after_byte: Some(after_byte),
+            error: self.flaw_in(record.clone()).unwrap_or(what),
+            record: self.rest().get(record).map(|record| record.trim_end_matches(['\n', '\r'])),
+        })
+    }
+
+    /// Diverts a record if a part of it could not be read. Returns whether it did.
+    #[inline]
+    pub(super) fn reject_flawed(&self, record: impl FnOnce() -> Range<usize>) -> Result<bool> {
+        let flawed = (!self.flaws.is_empty()).then(record).filter(|record| self.flaw_in(record.clone()).is_some());
+        flawed.map_or(Ok(false), |record| self.reject(record, 0, "", "").map(|()| true))
+    }
+
+    fn flaw_in(&self, range: Range<usize>) -> Option<&'static str> {
+        let before_end = &self.flaws[..self.flaws.partition_point(|(at, _)| *at < self.consumed + range.end)];
+        before_end.last().filter(|(at, _)| *at >= self.consumed + range.start).map(|(_, what)| *what)
+    }
+
+    /// Returns the line of an offset in the rest, and the byte from which it is counted.
+    fn line_of(&self, offset: usize) -> (usize, u64) {
+        let line = 1 + self.dropped_lines + self.count_lines(self.consumed + offset);
+        let earlier = self.earlier_lines.get_or_init(|| {
+            let mut lines = 0;
+            // A task far into a large file does not have the chunks before its own.
+            self.file.scan(0..self.start, |block| lines += memchr_iter(b'\n', block).count()).ok().map(|()| lines)
+        });
+        earlier.map_or((line, self.start), |earlier| (earlier + line, 0))
     }
 
     fn count_lines(&self, end: usize) -> usize {
@@ -125,7 +189,11 @@ impl Text {
 
     fn read(&mut self, bytes: usize) -> Result<()> {
         self.undecoded.clear();
-        if let Err(error) = self.reader.by_ref().take(bytes as u64).read_to_end(&mut self.undecoded) {
+        let read = self.reader.by_ref().take(bytes as u64).read_to_end(&mut self.undecoded);
+        // Other damage may have changed the text before it.
+        self.is_truncated =
+            self.diverts() && read.as_ref().is_err_and(|error| error.kind() == ErrorKind::UnexpectedEof);
+        if let (Err(error), false) = (read, self.is_truncated) {
             return Err(error.downcast::<Error>().unwrap_or_else(|error| {
                 let what = format!("the data from here on cannot be decompressed: {error}");
                 self.error_at(self.rest().len(), what, "the file is damaged or truncated: put it again")
@@ -136,22 +204,38 @@ impl Text {
     }
 
     fn decode(&mut self) -> Result<()> {
-        let Self { decoder, undecoded, window, is_complete, .. } = self;
-        let room = decoder.max_utf8_buffer_length(undecoded.len());
-        window.reserve(room.ok_or_else(|| Error::bug("a block of text is too long to decode"))?);
-        if self.invalid == InvalidBytes::Replace {
-            // With that much room, all input is decoded.
-            let _ = decoder.decode_to_string(undecoded, window, *is_complete);
-            return Ok(());
+        let mut read = 0;
+        loop {
+            let Self { decoder, undecoded, window, is_complete, .. } = self;
+            let room = decoder.max_utf8_buffer_length(undecoded.len() - read);
+            window.reserve(room.ok_or_else(|| Error::bug("a block of text is too long to decode"))?);
+            if self.invalid == InvalidBytes::Replace {
+                // With that much room, all input is decoded.
+                let _ = decoder.decode_to_string(undecoded, window, *is_complete);
+                break;
+            }
+            match decoder.decode_to_string_without_replacement(&undecoded[read..], window, *is_complete) {
+                (DecoderResult::InputEmpty, _) => break,
+                (_, bytes) if self.diverts() => read += bytes,
+                _ => return Err(self.invalid_bytes()),
+            }
+            self.push_flaw(INVALID);
         }
-        if decoder.decode_to_string_without_replacement(undecoded, window, *is_complete).0 == DecoderResult::InputEmpty
-        {
-            return Ok(());
+        if self.is_truncated {
+            self.push_flaw(TRUNCATED);
         }
-        let likely = encoding::suggest(undecoded);
+        Ok(())
+    }
+
+    fn push_flaw(&mut self, what: &'static str) {
+        self.flaws.push((self.window.len(), what));
+        self.window.push(char::REPLACEMENT_CHARACTER);
+    }
+
+    fn invalid_bytes(&self) -> Error {
+        let likely = encoding::suggest(&self.undecoded);
         let hint = format!("name its encoding in the options of csv_with or json_with, such as encoding(\"{likely}\")");
-        let what = format!("it is not valid {}", decoder.encoding().name());
-        Err(self.error_at(self.rest().len(), what, &hint))
+        self.error_at(self.rest().len(), format!("it is not valid {}", self.decoder.encoding().name()), &hint)
     }
 }
 

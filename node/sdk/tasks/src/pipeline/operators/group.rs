@@ -1,10 +1,13 @@
 //! Brings all values of each key together.
 
+use std::cmp::Ordering;
 use std::iter::once;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use shoal_types::{Error, Result};
 
+use super::external_sort::sort_run;
 use crate::encoding::decode_prefix;
 use crate::pipeline::context::TaskContext;
 use crate::pipeline::graph::Partitioning;
@@ -14,6 +17,9 @@ use crate::{Dataset, Key, Rows, Value};
 
 /// A group of this size is collected even on a peer with a smaller budget.
 const GROUP_BYTES_ALLOWED: u64 = 64 << 20;
+
+/// A key, with its values in each of two datasets.
+type Cogroup<K, V, W> = (K, (Rows<V>, Rows<W>));
 
 enum Group<V> {
     InMemory(Vec<V>),
@@ -45,6 +51,60 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
             Rows::new(groups.map(move |(key, group)| match group {
                 Group::InMemory(values) => map(key, Rows::new(values.into_iter())),
                 Group::Streamed(run) => map(key, stream_values::<K, V>(run, &task)),
+            }))
+        })
+    }
+
+    /// Gives each key with an iterator over its values, in a stable ascending order. Follow it with `map` or `flat_map`.
+    ///
+    /// The values of a hot key are sorted on disk, so they may exceed memory.
+    pub fn group_sorted_by(
+        self,
+        compare: impl Fn(&V, &V) -> Ordering + Send + Sync + 'static,
+    ) -> Dataset<(K, Rows<V>)> {
+        self.groups().then_keeping_keys("sort groups", compare, |groups, compare, task| {
+            let (context, by_value) = (task.clone(), compare.clone());
+            let by_value = Arc::new(move |one: &(K, V), other: &(K, V)| by_value(&one.1, &other.1));
+            let sort = move |(key, group)| match group {
+                Group::InMemory(mut values) => {
+                    values.sort_by(&*compare);
+                    Ok((key, Rows::new(values.into_iter())))
+                }
+                Group::Streamed(run) => {
+                    Ok((key, Rows::new(sort_run(run, &by_value, &context)?.map(|(_, value)| value))))
+                }
+            };
+            Rows::checked(task, groups.map(sort))
+        })
+    }
+
+    /// Like [`Dataset::group_sorted_by`], by a key of each value, such as its time.
+    pub fn group_sorted_by_key<S: Ord>(self, key: impl Fn(&V) -> S + Send + Sync + 'static) -> Dataset<(K, Rows<V>)> {
+        self.group_sorted_by(move |one, other| key(one).cmp(&key(other)))
+    }
+
+    /// Gives each key of either dataset with an iterator over its values in each. Follow it with `map` or `flat_map`.
+    ///
+    /// The values keep their order. Those of a hot key are streamed from disk, so they may exceed memory.
+    pub fn cogroup<W: Value>(self, other: Dataset<(K, W)>) -> Dataset<Cogroup<K, V, W>> {
+        let both = self.map_values(|left| (Some(left), None)).union(other.map_values(|right| (None, Some(right))));
+        both.groups().then_keeping_keys("cogroup", (), |groups, _, task| {
+            let task = task.clone();
+            Rows::new(groups.map(move |(key, group)| {
+                let sides = match group {
+                    Group::InMemory(values) => {
+                        let (left, right): (Vec<_>, Vec<_>) = values.into_iter().unzip();
+                        (Rows::new(left.into_iter().flatten()), Rows::new(right.into_iter().flatten()))
+                    }
+                    Group::Streamed(run) => {
+                        let values = || stream_values::<K, (Option<V>, Option<W>)>(run.clone(), &task);
+                        (
+                            Rows::new(values().filter_map(|value| value.0)),
+                            Rows::new(values().filter_map(|value| value.1)),
+                        )
+                    }
+                };
+                (key, sides)
             }))
         })
     }

@@ -61,6 +61,18 @@ impl<K: Key + Clone, V: Value + Clone> Dataset<(K, V)> {
         self.join_with("full_join", other, [true, true], |left, right| Some((left, right)))
     }
 
+    /// Keeps the rows whose key occurs in `other`, each once.
+    pub fn semi_join<W: 'static>(self, other: Dataset<(K, W)>) -> Self {
+        self.join_with("semi_join", other.distinct_keys(), [false, false], |left, right| right.and(left))
+    }
+
+    /// Keeps the rows whose key does not occur in `other`.
+    pub fn anti_join<W: 'static>(self, other: Dataset<(K, W)>) -> Self {
+        self.join_with("anti_join", other.distinct_keys(), [true, false], |left, right| {
+            left.filter(|_| right.is_none())
+        })
+    }
+
     /// `select` turns a row of the full outer join into a result, or drops it.
     fn join_with<W: Value + Clone, R: 'static>(
         self,
@@ -107,6 +119,12 @@ impl<K: Key + Clone, V: Value + Clone> Dataset<(K, V)> {
             };
             Ok(Rows::flattened(task, split_by_key::<K, 2>(sides, task).map(join)))
         })
+    }
+}
+
+impl<K: Key, W: 'static> Dataset<(K, W)> {
+    fn distinct_keys(self) -> Dataset<(K, ())> {
+        self.map_values(drop).reduce_by_key(|(), ()| ())
     }
 }
 

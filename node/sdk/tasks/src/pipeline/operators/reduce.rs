@@ -3,7 +3,7 @@
 use std::iter::once;
 use std::sync::Arc;
 
-use crate::pipeline::graph::Partitioning;
+use crate::pipeline::graph::{Partitioning, StageRole};
 use crate::pipeline::shuffle::Buckets;
 use crate::{Dataset, Rows, Value};
 
@@ -32,9 +32,16 @@ impl<T: Value> Dataset<T> {
         self.summarize("reduce", move |rows| rows.reduce(&reduce))
     }
 
-    /// The first `count` rows. Every partition is started, and each stops after that many rows.
+    /// The first `count` rows. Partitions run in their order, and the stage ends once it has given that many.
+    ///
+    /// As with an iterator, an error in a later partition does not fail the job.
     pub fn take(self, count: usize) -> Self {
-        self.summarize("take", move |rows| rows.take(count))
+        self.summarize_as(StageRole::FirstRows(count as u64), "take", move |rows| rows.take(count))
+    }
+
+    /// The first row for which the predicate is true, if there is one. It stops early, as [`Dataset::take`] does.
+    pub fn find_first(self, is_wanted: impl Fn(&T) -> bool + Send + Sync + 'static) -> Self {
+        self.filter(is_wanted).take(1)
     }
 
     /// Applies a function to each partition, and again to the concatenation of its results.
@@ -43,9 +50,19 @@ impl<T: Value> Dataset<T> {
         title: &str,
         summarize: impl Fn(Rows<T>) -> C + Send + Sync + 'static,
     ) -> Self {
+        self.summarize_as(StageRole::Complete, title, summarize)
+    }
+
+    fn summarize_as<C: IntoIterator<Item = T> + 'static>(
+        self,
+        role: StageRole,
+        title: &str,
+        summarize: impl Fn(Rows<T>) -> C + Send + Sync + 'static,
+    ) -> Self {
         let total = Arc::new(summarize);
         let partial = total.clone();
-        let stages = self.into_stages(move |rows, task| Buckets::write_all(task, partial(rows).into_iter()));
+        let mut stages = self.into_stages(move |rows, task| Buckets::write_all(task, partial(rows).into_iter()));
+        stages.iter_mut().for_each(|stage| stage.role = role);
         Self::shuffled(title, [stages], Partitioning::Summary, move |task| {
             Ok(Rows::checked(task, total(Rows::of_run(task, task.take_input())).into_iter().map(Ok)))
         })

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use shoal_types::Result;
 
 use crate::encoding::encode;
-use crate::pipeline::context::TaskContext;
 use crate::pipeline::graph::Partitioning;
-use crate::pipeline::shuffle::{BATCH_KEYS, Buckets, Input, KeyTable, Side, Slice, read_ahead, split_by_key};
+use crate::pipeline::shuffle::{BATCH_KEYS, Input, KeyTable, Side, Slice, read_ahead, split_by_key};
 use crate::{Dataset, Key, Rows, Value};
 
 /// The memory that an entry is assumed to take beyond its serialized size.
@@ -28,10 +27,17 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     /// `reduce` must be associative. It gets the earlier value first, so it need not be commutative. Each task
     /// combines its own values before the shuffle, which makes this much cheaper than [`Dataset::group_by_key`].
     pub fn reduce_by_key(self, reduce: impl Fn(V, V) -> V + Send + Sync + 'static) -> Self {
-        let total = Arc::new(reduce);
+        let total = Arc::new(move |earlier: Option<V>, later| match earlier {
+            Some(earlier) => reduce(earlier, later),
+            None => later,
+        });
         let partial = total.clone();
-        let (side, stages) =
-            Side::with_writer(self, Arc::new(move |pairs, buckets, task| combine(pairs, &*partial, buckets, task)));
+        let (side, stages) = Side::with_writer(
+            self,
+            Arc::new(move |pairs, buckets, task| {
+                combine(pairs, partial.clone(), task.working_bytes).try_for_each(|pairs| buckets.extend_by_key(pairs?))
+            }),
+        );
         Self::shuffled("reduce_by_key", [stages], Partitioning::ByKey, move |task| {
             let [input] = Input::take(task)?;
             let slices = split_by_key::<K, 1>([side.read_serialized(input, task)?], task);
@@ -46,6 +52,23 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
             Ok(Rows::flattened(task, slices.map(aggregate)))
         })
     }
+
+    /// Folds the values of each key into a state of another type, in their order.
+    ///
+    /// Each task folds its own values before the shuffle, starting from `initial()`. `merge` then combines those states
+    /// as in [`Dataset::reduce_by_key`].
+    pub fn fold_by_key<A: Value>(
+        self,
+        initial: impl Fn() -> A + Send + Sync + 'static,
+        add: impl Fn(A, V) -> A + Send + Sync + 'static,
+        merge: impl Fn(A, A) -> A + Send + Sync + 'static,
+    ) -> Dataset<(K, A)> {
+        let add = move |state: Option<A>, value| add(state.unwrap_or_else(&initial), value);
+        self.then_keeping_keys("fold_by_key", add, |pairs, add, task| {
+            Rows::flattened(task, combine(pairs, add, task.working_bytes))
+        })
+        .reduce_by_key(merge)
+    }
 }
 
 impl<T: Key> Dataset<T> {
@@ -55,31 +78,29 @@ impl<T: Key> Dataset<T> {
     }
 }
 
-/// Reduces a task's pairs, and writes the table out whenever it is full. Those moments depend on the pairs alone.
-fn combine<K: Key, V: Value>(
+/// Aggregates a task's pairs, and yields the table whenever it is full. Those moments depend on the pairs alone.
+fn combine<K: Key, V: Value, A: Value>(
     mut pairs: Rows<(K, V)>,
-    reduce: &impl Fn(V, V) -> V,
-    buckets: &mut Buckets,
-    task: &TaskContext,
-) -> Result<()> {
+    add: Arc<impl Fn(Option<A>, V) -> A>,
+    working_bytes: u64,
+) -> impl Iterator<Item = Result<impl Iterator<Item = (K, A)>>> {
     let mut has_more = true;
-    while has_more {
-        let mut aggregates = Aggregates(KeyTable::default());
-        let mut added = 0;
-        while has_more && aggregates.estimate_bytes()? <= COMBINER_FACTOR * task.working_bytes {
+    let mut fill = move || {
+        let (mut aggregates, mut added) = (Aggregates(KeyTable::default()), 0);
+        while has_more && aggregates.estimate_bytes()? <= COMBINER_FACTOR * working_bytes {
             // Estimates become rarer as the table ages, down to one for each 64 Ki pairs.
             let batch = (added / 2).clamp(16, 1 << 16);
-            has_more = aggregates.add(&mut pairs, batch, reduce) == batch;
-            added += batch;
+            let count = aggregates.add(&mut pairs, batch, &*add);
+            (has_more, added) = (count == batch, added + count);
         }
-        buckets.extend_by_key(aggregates.into_pairs())?;
-    }
-    Ok(())
+        Ok((added > 0).then(|| aggregates.into_pairs()))
+    };
+    std::iter::from_fn(move || fill().transpose())
 }
 
-impl<K: Key, V: Value> Aggregates<K, V> {
+impl<K: Key, A: Value> Aggregates<K, A> {
     /// Adds at most `limit` pairs, and returns their number.
-    fn add(&mut self, pairs: &mut Rows<(K, V)>, limit: usize, reduce: &impl Fn(V, V) -> V) -> usize {
+    fn add<V: Value>(&mut self, pairs: &mut Rows<(K, V)>, limit: usize, add: &impl Fn(Option<A>, V) -> A) -> usize {
         let table = &mut self.0;
         let mut batch = Vec::new();
         let mut hashes = [0; BATCH_KEYS];
@@ -93,9 +114,9 @@ impl<K: Key, V: Value> Aggregates<K, V> {
                 match table.find(*hash, &key) {
                     Ok(position) => {
                         let value = &mut table[position];
-                        *value = value.take().map(|earlier| reduce(earlier, later));
+                        *value = value.take().map(|earlier| add(Some(earlier), later));
                     }
-                    Err(vacancy) => table.insert(vacancy, key, Some(later)),
+                    Err(vacancy) => table.insert(vacancy, key, Some(add(None, later))),
                 }
             }
         }
@@ -110,7 +131,7 @@ impl<K: Key, V: Value> Aggregates<K, V> {
         Ok(sample.len() as u64 * stride as u64 + entries.len() as u64 * ENTRY_OVERHEAD_BYTES)
     }
 
-    fn into_pairs(self) -> impl Iterator<Item = (K, V)> {
+    fn into_pairs(self) -> impl Iterator<Item = (K, A)> {
         self.0.into_entries().filter_map(|(key, value)| Some((key, value?)))
     }
 }

@@ -16,7 +16,7 @@ use super::external_sort::sort_run;
 use crate::compute::Finished;
 use crate::encoding::{decode_prefix, encode};
 use crate::pipeline::context::TaskContext;
-use crate::pipeline::graph::Partitioning;
+use crate::pipeline::graph::{Partitioning, StageRole};
 use crate::pipeline::shuffle::Buckets;
 use crate::run::RunReader;
 use crate::{Dataset, Rows, Value};
@@ -36,7 +36,7 @@ impl<T: Value> Dataset<T> {
     /// Sorts all rows in ascending order. The sort is stable, and the rows may exceed memory.
     ///
     /// The operators since the last shuffle run twice for a large input: first to sample it, and then to partition
-    /// it. If they are costly, call [`Dataset::repartition`] before sorting.
+    /// it. If they are costly, call [`Dataset::shared`] before sorting.
     pub fn sort(self) -> Self
     where
         T: Ord,
@@ -64,7 +64,8 @@ impl<T: Value> Dataset<T> {
 
     /// Rows that divide this dataset into ranges of about the same size, in ascending order.
     fn splitters(self, compare: Arc<impl Fn(&T, &T) -> Ordering + Send + Sync + 'static>) -> Self {
-        let samples = self.into_stages(|rows, task| Buckets::write_all(task, sample(rows)?));
+        let mut samples = self.into_stages(|rows, task| Buckets::write_all(task, sample(rows)?));
+        samples.iter_mut().for_each(|stage| stage.role = StageRole::Sample);
         let by_row = Arc::new(move |one: &Sampled<T>, other: &Sampled<T>| compare(&one.1, &other.1));
         Self::shuffled("sample", [samples], Partitioning::Summary, move |task| {
             let samples = task.take_input();

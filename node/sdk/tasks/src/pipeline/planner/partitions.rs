@@ -38,7 +38,9 @@ pub(super) async fn partition(outline: &Outline, working_bytes: u64, context: &P
             Origin::Source { spec, partitions } => partition_source(spec, *partitions, context).await?,
             Origin::Shuffle { sides, partitioning } => {
                 let inputs: Vec<_> = origin.inputs().map(|stage| &all[outline.stages[*stage].origin]).collect();
-                let mut shuffle = partition_shuffle(&inputs, *partitioning, working_bytes);
+                let inputs =
+                    if matches!(partitioning, Partitioning::Same) { &inputs[..sides[0].len()] } else { &inputs };
+                let mut shuffle = partition_shuffle(inputs, *partitioning, working_bytes);
                 if shuffle.is_by_key {
                     shuffle.route_sides(sides, outline, &all)?;
                 }
@@ -74,13 +76,17 @@ async fn partition_source(spec: &SourceSpec, requested: Option<u32>, context: &P
 
 fn partition_shuffle(inputs: &[&Partitions], partitioning: Partitioning, working_bytes: u64) -> Partitions {
     let bytes = inputs.iter().map(|input| input.bytes).fold(0, u64::saturating_add);
+    let requested = inputs.iter().map(|input| input.requested).max().unwrap_or(1);
     match partitioning {
+        Partitioning::Same => {
+            let count = inputs.iter().map(|input| input.parts.len() as u64).sum();
+            Partitions { parts: empty_parts(count), bytes, requested, ..Partitions::default() }
+        }
         Partitioning::Summary => Partitions { parts: empty_parts(1), requested: 1, ..Partitions::default() },
         Partitioning::Exactly(count) => {
             Partitions { parts: empty_parts(count.into()), bytes, requested: count, ..Partitions::default() }
         }
         Partitioning::BySize | Partitioning::ByKey => {
-            let requested = inputs.iter().map(|input| input.requested).max().unwrap_or(1);
             let preferred = inputs.iter().filter_map(|input| input.preferred).max();
             let small = (bytes / working_bytes.div_ceil(8)).min(SMALL_PARTITIONS_MAX);
             let count = bytes.div_ceil(working_bytes).max(small).max(requested.into()).min(PARTITIONS_MAX);

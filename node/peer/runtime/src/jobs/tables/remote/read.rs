@@ -25,6 +25,7 @@ impl RemoteFiles {
         let blocks = &self.job_files.remote_blocks;
         let block = file.block_id(range.start);
         let may_reach = blocks.remote_stores(&file.url).is_ok();
+        let mut failure = None;
         for owner in blocks.peers_to_ask_for(block, may_reach) {
             match blocks.ask_for_remote(owner, file, range.clone()).await {
                 Ok((bytes, traffic)) => {
@@ -33,8 +34,14 @@ impl RemoteFiles {
                 }
                 // The remote file has changed, so reading it through another peer would fail too.
                 Err(error @ Error::BadData { .. }) => return Err(error),
-                Err(error) => tracing::debug!(%error, owner = %owner.short(), "a peer did not read its remote block"),
+                Err(error) => {
+                    tracing::debug!(%error, owner = %owner.short(), "a peer did not read its remote block");
+                    failure = Some(error);
+                }
             }
+        }
+        if let Some(error) = failure.filter(|_| blocks.ports.compute.remote().is_none()) {
+            return Err(error);
         }
         let (bytes, traffic) = blocks.read_remote_here(file, range).await?;
         self.count(traffic);

@@ -6,9 +6,6 @@ use std::str::FromStr;
 use serde::de::value::SeqDeserializer;
 use serde::de::{self, Deserializer, IntoDeserializer, Visitor};
 
-/// How the engine writes NULL for a query source. It quotes a string that equals this.
-pub(crate) const QUERY_NULL: &str = "\\N";
-
 /// An error shows at most this many characters of a value.
 const SHOWN_CHARS_MAX: usize = 60;
 
@@ -22,7 +19,6 @@ pub(super) struct Spelling {
     pub(super) is_spaced: bool,
     /// Writers then put `""` for NULL, since the line would be blank.
     pub(super) is_single_column: bool,
-    pub(super) is_query: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -91,7 +87,6 @@ impl<'a> Field<'a> {
     #[inline]
     fn is_null(self) -> bool {
         match self.text {
-            text if self.spelling.is_query => !self.is_quoted && text == QUERY_NULL,
             "" if !self.is_quoted || self.spelling.is_single_column => true,
             text => self.spelling.nulls.iter().any(|null| null == text),
         }
@@ -131,11 +126,6 @@ impl<'a> Field<'a> {
     fn boolean(self) -> Option<bool> {
         let text = self.text.trim_ascii();
         text.eq_ignore_ascii_case("true").then_some(true).or(text.eq_ignore_ascii_case("false").then_some(false))
-    }
-
-    /// The engine writes binary values in hexadecimal.
-    fn binary(self) -> Option<Vec<u8>> {
-        self.spelling.is_query.then(|| data_encoding::HEXLOWER.decode(self.text.as_bytes()).ok()).flatten()
     }
 
     fn json<T>(
@@ -236,11 +226,11 @@ impl<'de> Deserializer<'de> for Field<'de> {
 
     #[inline]
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, RowError> {
-        visitor.visit_borrowed_str(if self.spelling.is_query { self.value("String")? } else { self.text })
+        visitor.visit_borrowed_str(self.text)
     }
 
     fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, RowError> {
-        match self.spelling.is_query || self.is_list() {
+        match self.is_list() {
             true => self.deserialize_seq(visitor),
             false => visitor.visit_borrowed_bytes(self.text.as_bytes()),
         }
@@ -249,7 +239,7 @@ impl<'de> Deserializer<'de> for Field<'de> {
     #[inline]
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, RowError> {
         // As in SQL, `""` is an empty string, and NULL for any other type. Serde tells the type only by its name.
-        let takes_empty = || self.spelling.is_query || is_optional_string(std::any::type_name::<V::Value>());
+        let takes_empty = || is_optional_string(std::any::type_name::<V::Value>());
         if self.is_null() || self.text.is_empty() && !takes_empty() {
             visitor.visit_none()
         } else {
@@ -267,10 +257,7 @@ impl<'de> Deserializer<'de> for Field<'de> {
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, RowError> {
-        match self.binary() {
-            Some(bytes) => SeqDeserializer::new(bytes.into_iter()).deserialize_any(visitor),
-            None => self.json(|json| json.deserialize_seq(visitor)),
-        }
+        self.json(|json| json.deserialize_seq(visitor))
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, RowError> {

@@ -35,10 +35,7 @@ impl Layout {
     pub(crate) fn sniff(name: &str, head: &str, is_whole: bool, options: &CsvOptions) -> Result<Option<Self>> {
         let bytes = head.as_bytes();
         let skipped_lines = options.skipped_lines.min(bytes.len());
-        let preamble = match options.is_query {
-            true => Preamble::default(),
-            false => Preamble::of(bytes, skipped_lines, (!options.is_verbatim).then_some(b'#'), options.is_verbatim),
-        };
+        let preamble = Preamble::of(bytes, skipped_lines, (!options.is_verbatim).then_some(b'#'), options.is_verbatim);
         let start = preamble.bytes;
         let name = Format::of_name(name).has_magic().then(|| name.rsplit_once('.')).flatten().map_or(name, |it| it.0);
         let delimiter = options.delimiter.or(preamble.separator).unwrap_or_else(|| match options.skipped_lines {
@@ -68,7 +65,7 @@ impl Layout {
             ambiguous_comment: find_ambiguous_comment(&head[..start], skipped_lines, syntax, fields.len()),
             fields,
             decimal_mark: given_mark.or_else(|| find_decimal_mark(&records, delimiter)),
-            is_spaced: !options.is_query && !options.is_verbatim && is_spaced(&parsed, delimiter),
+            is_spaced: !options.is_verbatim && is_spaced(&parsed, delimiter),
         }))
     }
 }

@@ -108,13 +108,6 @@ fn rows_that_look_like_comments_are_not_dropped() {
 }
 
 #[test]
-fn the_rows_of_a_query_keep_null_apart_from_every_string() {
-    let stored = Stored::whole("\"#\"\n\\N\n\"\\N\"\n\"\"\n");
-    assert_eq!(stored.csv(CsvOptions::of_query()), Ok(vec![None, Some("\\N".to_owned()), Some(String::new())]));
-    assert_fails(stored.csv::<String>(CsvOptions::of_query()), "NULL is not a valid String");
-}
-
-#[test]
 fn a_value_longer_than_the_lookback_is_read_correctly_or_refused() {
     let value = format!("2,{}\n", "x".repeat(997)).repeat(600);
     let text = format!("id,note\n1,\"{value}\"\n3,y\n");
