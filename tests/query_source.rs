@@ -124,7 +124,8 @@ fn typed_rows_survive_a_table_and_a_write_is_whole_or_absent() {
         };
         let written = submit(0, 7).append_table("shop.orders").await.unwrap();
         assert_eq!((written.rows, written.counters["orders made"]), (7, 7));
-        assert!(engine.ok(&["job", "show", &written.job.to_string()]).contains("orders made"));
+        let shown = engine.ok(&["job", "show", &written.job.to_string()]);
+        assert!(shown.contains("orders made") && shown.contains("query_source.rs:"), "{shown}");
         let types: Vec<(String, String)> =
             program.sql("SELECT typeof(total), typeof(hash) FROM shop.orders", ()).await.unwrap();
         assert_eq!(types[0], ("DECIMAL(38,0)".into(), "BLOB".into()));

@@ -6,12 +6,10 @@ type Node = u64;
 type Neighbours = (Node, Vec<Node>);
 type Label = (Node, Node);
 
-pub(crate) const GRAPH: Pipeline<(), Neighbours> = Pipeline::new("graph");
 pub(crate) const RELABEL: Pipeline<(Cached<Neighbours>, Cached<Label>), Label> = Pipeline::new("relabel");
-pub(crate) const SIZES: Pipeline<Cached<Label>, (Node, u64)> = Pipeline::new("sizes");
 
 pub(crate) fn graph(from: &Sources, (): ()) -> Dataset<Neighbours> {
-    from.csv::<(Node, Node)>("input/edges/").flat_map(|(a, b)| [(a, b), (b, a)]).group_by_key()
+    from.partitions(crate::PARTS).csv::<(Node, Node)>("input/edges/").flat_map(|(a, b)| [(a, b), (b, a)]).group_by_key()
 }
 
 /// A node without a label has its own number.
@@ -36,13 +34,14 @@ pub(crate) fn sizes(from: &Sources, labels: Cached<Label>) -> Dataset<(Node, u64
 
 /// Returns the least node and the size of each component that has at least `size_min` nodes.
 pub(crate) async fn run(mesh: &Mesh, size_min: u64) -> Result<Vec<(Node, u64)>> {
-    let graph = mesh.cache(GRAPH, ()).await?;
+    let graph = mesh.cache(Pipeline::of(graph), ()).await?;
     let mut labels = mesh.cache_values(Vec::new()).await?;
     loop {
         let counters;
         (labels, counters) = mesh.cache_counted(RELABEL, (graph.clone(), labels)).await?;
         if counters["changed"] == 0 {
-            return Ok(mesh.run(SIZES, labels).await?.into_iter().filter(|(_, size)| *size >= size_min).collect());
+            let sizes = mesh.run(Pipeline::of(sizes), labels).await?;
+            return Ok(sizes.into_iter().filter(|(_, size)| *size >= size_min).collect());
         }
     }
 }

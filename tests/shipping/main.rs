@@ -20,6 +20,7 @@ fn work_skips_an_unfit_peer_and_survives_the_deaths_of_a_peer_and_its_submitter(
     let mut mesh = Mesh::of(&[&[]]);
     let program = mesh.start(&mesh.build("probe", 1));
     assert_mentions(&program.ask("editions"), &["error", "peer-0", "--allow-exec"]);
+    assert!(mesh.code_chunks().is_empty());
     assert_mentions(&program.ask("add logs/0"), &["error", "peer-0", "--allow-exec"]);
 
     mesh.add_peer(EXEC);

@@ -127,7 +127,8 @@ async fn main() -> std::result::Result<(), Box<dyn std::error::Error>> {
 
 async fn run_command(mesh: &Mesh, line: &str) -> Result<String> {
     let (command, argument) = line.split_once(' ').unwrap_or((line, ""));
-    let call = async |name: &str, entry| Result::Ok(format!("{:?}", mesh.named_actor::<Log>(name)?.call(entry).await?));
+    let call =
+        async |name: &str, entry| Result::<_>::Ok(format!("{:?}", mesh.named_actor::<Log>(name)?.call(entry).await?));
     Ok(match command {
         "editions" => format!("{:?}", mesh.run(EDITION, [(); 4]).await?),
         "variable" => format!("{:?}", mesh.call(VARIABLE, argument.to_owned()).await?),

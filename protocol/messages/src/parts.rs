@@ -18,7 +18,7 @@ pub fn encode_parts<'a>(head: &impl Serialize, values: impl IntoIterator<Item = 
     let mut put = |part: &[u8]| {
         message.put_u32_le(length(part.len())?);
         message.put_slice(part);
-        Result::Ok(())
+        Ok::<_, Error>(())
     };
     put(&head)?;
     values.into_iter().try_for_each(put)?;

@@ -188,6 +188,7 @@ fn every_kind_of_message_reads_back_as_it_was_written_and_only_whole() {
         FlowHeader::Scrub { bytes_per_second: 1 },
         FlowHeader::CollectGarbage { is_dry_run: true },
         FlowHeader::RewriteRegisters,
+        FlowHeader::Engine,
         FlowHeader::Transfer(Transfer { from: "s3://b/k".parse().unwrap(), to: "b/k".parse().unwrap() }),
         FlowHeader::ChunkRepair { chunk: ChunkId::of(b"x"), bytes: 1, copies: ReplicationFactor::DEFAULT },
         FlowHeader::ChunkSlice { chunk: ChunkId::of(b"x"), range: (1, 2) },

@@ -116,7 +116,8 @@ pub enum Error {
 /// `main` and `unwrap` print this form, so it is the message with its code and its hint.
 impl std::fmt::Debug for Error {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{self} [{}]", self.code().as_str())?;
+        write!(f, "{self}")?;
+        self.code().iter().try_for_each(|code| write!(f, " [{}]", code.as_str()))?;
         match self.hint() {
             hint if hint.is_empty() => Ok(()),
             hint => write!(f, "\nhint: {hint}"),

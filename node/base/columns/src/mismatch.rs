@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 
 #[derive(Debug)]
-pub(crate) struct Mismatch(Box<Cause>);
+pub struct Mismatch(Box<Cause>);
 
 #[derive(Debug, Default)]
 struct Cause {

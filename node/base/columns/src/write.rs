@@ -279,7 +279,7 @@ impl<'a> Serializer for &'a mut Column {
 }
 
 /// A list, a map or a struct that is being written.
-pub(crate) struct Compound<'a> {
+pub struct Compound<'a> {
     column: &'a mut Column,
     /// The number of fields so far.
     fields: usize,

@@ -68,7 +68,7 @@ pub(crate) async fn run(
                     Stdout::Held(spool) => spool.push(&piece).await?,
                 }
             }
-            Ok(())
+            Ok::<_, Error>(())
         };
         let read = async { futures::try_join!(read, diagnostics.follow(stderr).map(Ok)).map(|_| is_read.notify_one()) };
         // Once the command has ended, and all in its group, the pipes come to their ends.

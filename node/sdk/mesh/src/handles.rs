@@ -56,7 +56,7 @@ impl Mesh {
         pipeline: Pipeline<A, T>,
         arguments: A,
     ) -> Result<(Cached<T>, Counters)> {
-        let request = TaskRequest::caching(pipeline, arguments)?;
+        let request = TaskRequest::caching(pipeline, arguments)?.numbered(&mut self.parts.runs.lock());
         let cache = || async {
             let (partitions, counters) = Submission::new(&self.peer, Ok(request.clone())).await?.counted().await?;
             Ok((self.compute.handles().cache_partitions(partitions).await?, counters))
@@ -84,7 +84,7 @@ impl Mesh {
     pub fn stream<T: Value>(&self, cached: &Cached<T>) -> BoxStream<'_, Result<T>> {
         let blocks = stream::try_unfold((cached.clone(), 0), move |(cached, number)| async move {
             let rows = self.parts.retry(|| self.compute.handles().read_block(&cached, number)).await?;
-            Result::Ok(rows.map(|rows| (stream::iter(rows).map(Ok), (cached, number + 1))))
+            Result::<_>::Ok(rows.map(|rows| (stream::iter(rows).map(Ok), (cached, number + 1))))
         });
         blocks.try_flatten().boxed()
     }

@@ -87,7 +87,7 @@ impl Mesh {
 
     /// Like [`Mesh::run`], and also returns the counters of a pipeline.
     pub async fn run_counted<T: Task>(&self, task: T, input: impl Input<T>) -> Result<(Vec<T::Item>, Counters)> {
-        let request = TaskRequest::new(task, input)?;
+        let request = TaskRequest::new(task, input)?.numbered(&mut self.parts.runs.lock());
         self.parts.retry(|| async { Submission::new(&self.peer, Ok(request.clone())).await?.counted().await }).await
     }
 

@@ -23,12 +23,14 @@ pub struct MeshParts {
     pub(crate) rng: Arc<dyn Rng>,
     /// The number of jobs that tasks of this peer have waited for.
     waiters: AtomicU64,
+    /// How often each task was run or cached.
+    pub(crate) runs: parking_lot::Mutex<std::collections::BTreeMap<String, u64>>,
 }
 
 impl MeshParts {
     pub fn new(peer: Peer, clock: Arc<dyn Clock>, spawner: Arc<dyn Spawner>, rng: Arc<dyn Rng>) -> Arc<Self> {
         let actors = actor_client(Box::new(peer.clone()), clock.clone(), &*rng);
-        Arc::new(Self { peer, actors, clock, spawner, rng, waiters: AtomicU64::new(0) })
+        Arc::new(Self { peer, actors, clock, spawner, rng, waiters: AtomicU64::new(0), runs: Default::default() })
     }
 
     pub fn peer(&self) -> &Peer {

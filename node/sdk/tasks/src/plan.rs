@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use shoal_ports::{Planning, TableFile};
+use shoal_ports::{Planning, TableFile, TableStore};
 use shoal_table_guard::TableGuard;
 use shoal_types::{
     ChunkId, Error, JobPlan, ObjectName, ProgramOutput, Result, StageId, StageInput, StagePlan, StageTraits,
@@ -272,7 +272,7 @@ pub(crate) async fn check_folder(folder: &str, planning: &Arc<dyn Planning>) -> 
     Box::pin(guard.check_output(folder)).await
 }
 
-fn guard_of(folder: &str, planning: &Arc<dyn Planning>) -> Result<Option<TableGuard>> {
+fn guard_of(folder: &str, planning: &Arc<dyn Planning>) -> Result<Option<TableGuard<Arc<dyn TableStore>>>> {
     if ObjectName::new(format!("{folder}/part")).and_then(ObjectName::for_clients).is_err() {
         let what = format!("'{folder}' is no folder of the mesh");
         return Err(Error::invalid(what, "name a bucket, or a folder in one: counts/2026/"));

@@ -63,6 +63,21 @@ impl Tasks {
         self
     }
 
+    /// Like [`Tasks::pipeline`], under the function's own name. Run it as [`Pipeline::of`] that function.
+    #[must_use]
+    #[track_caller]
+    #[expect(clippy::should_implement_trait, reason = "it adds to a set, and is no sum")]
+    pub fn add<A: Value, T: Value, R: Outcome<Dataset<T>> + 'static, F>(mut self, function: F) -> Self
+    where
+        F: Fn(&Sources, A) -> R + Copy + Send + Sync + 'static,
+    {
+        let identity = Pipeline::of(function).identity();
+        let build = builder_of(identity.name.clone(), function);
+        self.registrations.push(Registration::of_task::<F>(&identity));
+        self.tasks.push((identity, Body::Pipeline(build)));
+        self
+    }
+
     /// Adds a function over values.
     #[must_use]
     #[track_caller]

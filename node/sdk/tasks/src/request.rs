@@ -1,5 +1,6 @@
 //! A task with its input, as the work of a job.
 
+use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
 use bytes::Bytes;
@@ -63,6 +64,8 @@ pub(crate) struct RequestHead {
     pub(crate) output: Option<ProgramOutput>,
     /// The number of tasks that wait for it, one within the other.
     pub(crate) depth: u8,
+    /// How often its program has run this pipeline, this job included; 0 if that is not counted.
+    pub(crate) run: u64,
     /// Keeps the data of the handles in the input. Only the submitter has it.
     #[serde(skip)]
     pub(crate) lease: Lease,
@@ -131,8 +134,16 @@ impl<T> TaskRequest<T> {
         let (input, lease) = Lease::capture(|| input.into_job_input());
         let input = input?;
         let builds = BuildRule::ONE;
-        let head = RequestHead { task: task.identity(), output: None, depth: 0, lease, builds, files_max: None };
+        let head =
+            RequestHead { task: task.identity(), output: None, depth: 0, run: 0, lease, builds, files_max: None };
         Ok(Self { head, input, results: PhantomData })
+    }
+
+    /// Counts the job among the runs of its task, so that the titles of a loop's jobs differ.
+    #[must_use]
+    pub fn numbered(mut self, runs: &mut BTreeMap<String, u64>) -> Self {
+        self.head.run = *runs.entry(self.head.task.name.clone()).and_modify(|runs| *runs += 1).or_insert(1);
+        self
     }
 
     /// The same job with its results in a folder. Its answer is then the names of the objects.
@@ -195,6 +206,7 @@ impl RequestHead {
     pub(crate) fn title(&self, input: &JobInput) -> String {
         let output = self.output.as_ref().map(|output| format!(" into {}", output.folder)).unwrap_or_default();
         let input = match input {
+            JobInput::Pipeline(_) if self.run > 1 => return format!("{} #{}{output}", self.task.name, self.run),
             JobInput::Pipeline(_) => return format!("{}{output}", self.task.name),
             JobInput::Values { count: 1, .. } => "1 value".into(),
             JobInput::Values { count, .. } | JobInput::StoredValues(StoredValues { count, .. }) => {

@@ -8,6 +8,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use shoal_messages::Capability;
 
+use crate::{Dataset, Outcome, Sources};
+
 /// What tasks take and give: any type that serde can write and read back.
 pub trait Value: Serialize + DeserializeOwned + Send + 'static {}
 
@@ -104,6 +106,18 @@ task_name! {
 task_name! {
     /// A function from arguments `A` to a [`Dataset`](crate::Dataset) of `T`, whose rows are the results.
     Pipeline<A, T> gives T, has_reduce: false
+}
+
+impl<A: Value, T: Value> Pipeline<A, T> {
+    /// The pipeline of a function that was registered with [`Tasks::add`](crate::Tasks::add).
+    ///
+    /// Its name is the function's path without the crate, such as `sales` or `reports::sales`.
+    pub fn of<F: Fn(&Sources, A) -> R, R: Outcome<Dataset<T>>>(_function: F) -> Self {
+        const { assert!(size_of::<F>() == 0, "a pipeline is a function, and neither a pointer nor a closure") };
+        let path = type_name::<F>();
+        assert!(!path.ends_with("{{closure}}"), "a closure has no name: write a function, or use Pipeline::new");
+        Self::new(path.split_once("::").map_or(path, |(_, name)| name))
+    }
 }
 
 /// The name of a type without paths, which differ between two programs that each define it.

@@ -131,7 +131,7 @@ impl Job {
 
     /// Begins the stream once the answer has proved large, and holds back the tasks that are far ahead of the reader.
     pub(super) fn pace_answer(&mut self) {
-        let AnswerStream { is_allowed, outputs, bytes, read } = &mut self.answer;
+        let AnswerStream { is_allowed, outputs, bytes, read, .. } = &mut self.answer;
         if !*is_allowed || *bytes < RUN_BYTES {
             return;
         }

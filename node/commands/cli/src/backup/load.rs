@@ -145,7 +145,7 @@ pub(crate) async fn load(
 ) -> Result<BTreeSet<RegisterKey>, Failure> {
     let mut sized = Vec::new();
     for step in steps {
-        let bytes = |record: &BackupRecord| Ok(record.chunks()?.iter().map(|it| u64::from(it.bytes)).sum());
+        let bytes = |record: &BackupRecord| Ok::<_, Error>(record.chunks()?.iter().map(|it| u64::from(it.bytes)).sum());
         sized.push(step.iter().map(|record| Ok((record, bytes(record)?))).collect::<Result<Vec<(_, u64)>, Error>>()?);
     }
     transfer::set_total(

@@ -75,6 +75,7 @@ impl Jobs {
             }
             self.check_caller(&caller)?;
             self.check_clock().await;
+            self.check_hosts(&caller, &work, options).await?;
             self.add_own_shipment(&mut work).await?;
             self.check_shipment(&caller, &work, options).await?;
             self.capabilities.pin_builds(&mut work).await;

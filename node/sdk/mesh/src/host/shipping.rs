@@ -131,3 +131,12 @@ fn unreadable(path: &Path, error: &io::Error) -> Error {
     let what = format!("cannot read the executable '{}' to ship it: {error}", path.display());
     Error::invalid(what, "build it first; a relative path starts at the working directory")
 }
+
+#[cfg(test)]
+#[test]
+fn a_block_of_literals_of_any_length_is_valid_lz4() {
+    for length in (1..600).chain([70_000]) {
+        let content = Vec::from_iter((0..length).map(|at| at as u8));
+        assert_eq!(lz4_flex::block::decompress(&literal_block(&content), length).unwrap(), content);
+    }
+}

@@ -63,7 +63,7 @@ async fn each_kind_of_bad_record_is_diverted_once() -> Result<()> {
         ("in/b.csv", b"\xef\xbb\xbfid,note\n1,a\n3,\xff\n2,b", &[Some(3)]),
         ("in/a.json", b"{\"id\":1}\n{\"id\":\n{\"id\":\"x\"}\noops\n{\"id\":2}\n{\"id\"", &[2, 3, 4, 6].map(Some)),
         ("in/b.json", b"[{\"id\":1},\n{\"id\":\n-1},\n{\"id\":2}]", &[Some(2)]),
-        ("in/a.txt", b"1\nx\n2\n", &[None]),
+        ("in/a.txt", b"1\nx\n2\n", &[Some(2)]),
     ];
     for (name, content, lines) in cases {
         let (ids, rejects) = read(&mesh, name, content).await?;
@@ -72,6 +72,23 @@ async fn each_kind_of_bad_record_is_diverted_once() -> Result<()> {
     let (_, rejects) = read(&mesh, "in/c.csv", b"id,note\n1,a\nx,b\n").await?;
     assert!(rejects[0].error.contains("column 'id'"), "{rejects:?}");
     assert_eq!(rejects[0].record.as_deref(), Some("x,b"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_error_of_a_closure_names_the_line_of_its_row() -> Result<()> {
+    fn check(from: &Sources, name: String) -> Dataset<u64> {
+        let items = if name.ends_with("csv") { from.csv(name) } else { from.json(name) };
+        items.try_map(|item: Item| if item.id == 500 { Err("refused") } else { Ok(item.id) })
+    }
+    let mesh = peer(Tasks::new().add(check)).start().await?;
+    let csv = String::from_iter((2..600).map(|id| format!("{id},a\r\n")));
+    let json = String::from_iter((1..600).map(|id| format!("{{\"id\":{id}}}\n")));
+    for (name, text) in [("in/a.csv", format!("id,note\r\n{csv}")), ("in/a.json", json)] {
+        mesh.put_bytes(name, text).await?;
+        let error = mesh.run(Pipeline::of(check), name.to_owned()).await.unwrap_err().to_string();
+        assert!(error.contains(&format!("check' failed on '{name}' after reading line 500: refused")), "{error}");
+    }
     Ok(())
 }
 

@@ -291,7 +291,7 @@ impl Attempt {
             for mut reader in runs.into_iter().map(RunReader::new) {
                 objects.extend(reader.next(decode)?);
             }
-            Result::Ok(objects)
+            Result::<_>::Ok(objects)
         };
         let objects = self.shared.config.spawner.run_blocking(read).await.ok_or(Error::Cancelled)??;
         let names = objects.iter().map(|(name, _)| format!("{}/{name}", to.folder.trim_end_matches('/'))).collect();

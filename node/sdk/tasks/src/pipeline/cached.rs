@@ -36,6 +36,7 @@ impl Sources {
     ///
     /// Each peer keeps decoded rows in memory as far as they fit, and clones them for each job. With
     /// [`Sources::partitions`] the rows are split evenly instead, which needs no shuffle.
+    #[track_caller]
     pub fn cached<T: Value + Clone + Sync>(&self, cached: &Cached<T>) -> Dataset<T> {
         let spec = SourceSpec::Cached(CachedSource { index: cached.index.clone() });
         Dataset::of_parts("cached", Origin::Source { spec, partitions: self.partitions }, Arc::new(read_partition))

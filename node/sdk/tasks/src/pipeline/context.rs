@@ -3,6 +3,7 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::fmt;
 use std::ops::Range;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -44,8 +45,8 @@ pub(crate) struct TaskContext {
 #[derive(Default)]
 pub(crate) struct TaskState {
     place: Place,
-    /// The file that the source is reading.
-    pub(crate) file: RefCell<Option<String>>,
+    /// Whether an operator so far takes rows before it yields earlier ones.
+    pub(crate) reads_ahead: Cell<bool>,
     pub(crate) diverted: RefCell<Diverted>,
     failure: OnceCell<Error>,
     pub(crate) scanned_local_bytes: Cell<u64>,
@@ -55,6 +56,19 @@ pub(crate) struct TaskState {
 /// Where in its input a task is, for error messages.
 #[derive(Default)]
 struct Place(RefCell<String>);
+
+thread_local! {
+    /// That of the task on this thread.
+    static OPEN_FILE: RefCell<Option<OpenFile>> = const { RefCell::new(None) };
+}
+
+/// The file that the source is reading.
+#[derive(Clone)]
+pub(crate) struct OpenFile {
+    pub(crate) name: String,
+    /// Gives the line of the latest row, and the byte from which lines are counted.
+    pub(crate) line: Rc<dyn Fn() -> Option<(usize, u64)>>,
+}
 
 impl TaskContext {
     /// Blocks until asynchronous work has finished, or the task is cancelled.
@@ -113,13 +127,30 @@ impl TaskContext {
     /// Runs the whole task. A recorded failure takes precedence over its result and over a panic.
     pub(crate) fn run<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
         let outcome = call_user(&self.name, &self.state.place, || Ok(work()));
+        // The file's reader refers to this context.
+        OpenFile::set(None);
         self.check()?;
         outcome?
     }
 }
 
+impl OpenFile {
+    pub(crate) fn set(file: Option<Self>) {
+        OPEN_FILE.replace(file);
+    }
+
+    pub(crate) fn get() -> Option<Self> {
+        OPEN_FILE.with_borrow(Clone::clone)
+    }
+}
+
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.borrow().fmt(f)
+        self.0.borrow().fmt(f)?;
+        match OpenFile::get().and_then(|file| (file.line)()) {
+            Some((line, 0)) => write!(f, " after reading line {line}"),
+            Some((line, start)) => write!(f, " after reading line {line} after byte {start}"),
+            None => Ok(()),
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::panic::Location;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -44,6 +45,7 @@ type Operator<T, F, U> = fn(Rows<T>, Arc<F>, &Rc<TaskContext>) -> Rows<U>;
 struct Branch<T> {
     origin: Arc<Origin<Arc<Stage>>>,
     title: String,
+    caller: &'static Location<'static>,
     depth: usize,
     /// Whether every operator leaves the keys of pairs as they are.
     keeps_keys: bool,
@@ -64,6 +66,7 @@ impl<T: 'static> Dataset<T> {
         self
     }
 
+    #[track_caller]
     pub(super) fn new(
         title: &str,
         origin: Origin<Arc<Stage>>,
@@ -73,12 +76,14 @@ impl<T: 'static> Dataset<T> {
     }
 
     /// A dataset that reads whichever part it is given, so that the tasks of a later stage can open it too.
+    #[track_caller]
     pub(super) fn of_parts(title: &str, origin: Origin<Arc<Stage>>, open: Arc<Open<T>>) -> Self {
         let depth = deeper(origin.inputs().map(|stage| stage.depth).max().unwrap_or(0));
         Self {
             branches: vec![Branch {
                 origin: Arc::new(origin),
                 title: title.into(),
+                caller: Location::caller(),
                 depth,
                 keeps_keys: true,
                 diverts_to: BTreeSet::new(),
@@ -88,6 +93,7 @@ impl<T: 'static> Dataset<T> {
     }
 
     /// A dataset whose tasks each read one bucket of the given stages.
+    #[track_caller]
     pub(super) fn shuffled<const N: usize>(
         title: &str,
         sides: [Vec<Stage>; N],
@@ -118,10 +124,18 @@ impl<T: 'static> Dataset<T> {
         apply: Operator<T, F, U>,
     ) -> Dataset<U> {
         let function = Arc::new(function);
-        let extend = |Branch { origin, title: before, depth, keeps_keys, diverts_to, open }: Branch<T>| {
+        let extend = |Branch { origin, title: before, caller, depth, keeps_keys, diverts_to, open }: Branch<T>| {
             let function = function.clone();
             let open: Arc<Open<U>> = Arc::new(move |task, part| Ok(apply(open(task, part)?, function.clone(), task)));
-            Branch { origin, title: format!("{before}, {title}"), depth: deeper(depth), keeps_keys, diverts_to, open }
+            Branch {
+                origin,
+                title: format!("{before}, {title}"),
+                caller,
+                depth: deeper(depth),
+                keeps_keys,
+                diverts_to,
+                open,
+            }
         };
         Dataset { branches: self.branches.into_iter().map(extend).collect() }
     }
@@ -147,11 +161,12 @@ impl<T: 'static> Dataset<T> {
         write: impl Fn(Rows<T>, &Rc<TaskContext>) -> Result<Finished> + Send + Sync + 'static,
     ) -> Vec<Stage> {
         let write = Arc::new(write);
-        let end = |Branch { origin, title, depth, keeps_keys, diverts_to, open }: Branch<T>| {
+        let end = |Branch { origin, title, caller, depth, keeps_keys, diverts_to, open }: Branch<T>| {
             let write = write.clone();
             Stage {
                 origin,
                 title,
+                caller,
                 depth,
                 keeps_keys,
                 splitters: None,
@@ -171,9 +186,10 @@ fn deeper(depth: usize) -> usize {
 
 impl<T> Clone for Dataset<T> {
     fn clone(&self) -> Self {
-        let copy = |Branch { origin, title, depth, keeps_keys, diverts_to, open }: &Branch<T>| Branch {
+        let copy = |Branch { origin, title, caller, depth, keeps_keys, diverts_to, open }: &Branch<T>| Branch {
             origin: origin.clone(),
             title: title.clone(),
+            caller,
             depth: *depth,
             keeps_keys: *keeps_keys,
             diverts_to: diverts_to.clone(),

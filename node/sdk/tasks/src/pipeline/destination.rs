@@ -1,10 +1,11 @@
 //! Where the rows of a pipeline go.
 
+use std::cell::Cell;
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 use shoal_columns::{BlockWriter, Column};
-use shoal_types::Result;
+use shoal_types::{Result, TaskReport};
 
 use super::cached::CacheSink;
 use super::context::TaskContext;
@@ -33,11 +34,20 @@ impl Destination {
 
     /// Takes the rows of one partition. The task's output is these rows, or receipts for what it has stored.
     pub(crate) fn write<T: Value>(&self, rows: Rows<T>, task: &Rc<TaskContext>) -> Result<Finished> {
+        let store = |write: &dyn Fn(Rows<T>, &mut Output) -> Result<()>, rows: Rows<T>| {
+            let count = Rc::new(Cell::new(0));
+            let counted = count.clone();
+            let rows = Rows::new(rows.inspect(move |_| counted.update(|count| count + 1)));
+            let (runs, report) = with_output(task, |receipts| write(rows, receipts))?;
+            Ok((runs, TaskReport { rows: vec![count.get()], ..report }))
+        };
         match self {
             Self::Answer => Buckets::write_all(task, rows),
-            Self::Files(sink) => with_output(task, |receipts| sink.write(rows, task, receipts)),
-            Self::Table(_) => with_output(task, |receipts| TableSink::staging(task.id.job).write(rows, task, receipts)),
-            Self::Cache(sink) => with_output(task, |receipts| sink.write(rows, task, receipts)),
+            Self::Files(sink) => store(&|rows, receipts| sink.write(rows, task, receipts), rows),
+            Self::Table(_) => {
+                store(&|rows, receipts| TableSink::staging(task.id.job).write(rows, task, receipts), rows)
+            }
+            Self::Cache(sink) => store(&|rows, receipts| sink.write(rows, task, receipts), rows),
         }
     }
 

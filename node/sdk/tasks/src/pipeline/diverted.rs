@@ -10,13 +10,13 @@ use serde::Serialize;
 use shoal_types::Result;
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::context::TaskContext;
+use super::context::{OpenFile, TaskContext};
 use crate::encoding::encode_json;
 use crate::run::RunWriter;
 use crate::{Dataset, Rows, Sources};
 
 /// A line of the folder.
-#[derive(Default, Serialize)]
+#[derive(Serialize)]
 pub(crate) struct BadRecord<'a> {
     pub(crate) file: Option<&'a str>,
     /// Lines are counted from the byte `after_byte` of the file.
@@ -52,10 +52,12 @@ impl<T: 'static, E: Display + 'static> Dataset<Result<T, E>> {
     pub fn divert_errors(self, folder: &str) -> Dataset<T> {
         let folder = plain_folder(folder);
         self.diverting_to(Some(&folder)).then("divert_errors", folder, |rows, folder, task| {
-            let context = task.clone();
+            let (context, is_in_step) = (task.clone(), !task.state.reads_ahead.get());
             let divert = move |error: E| {
-                let (file, error) = (context.state.file.borrow(), format!("{error:#}"));
-                context.divert(&folder, &BadRecord { file: file.as_deref(), error: &error, ..BadRecord::default() })
+                let (file, error) = (OpenFile::get().filter(|_| is_in_step), &format!("{error:#}"));
+                let (line, after_byte) = file.as_ref().and_then(|file| (file.line)()).unzip();
+                let file = file.as_ref().map(|file| file.name.as_str());
+                context.divert(&folder, &BadRecord { file, line, after_byte, error, record: None })
             };
             Rows::checked(
                 task,

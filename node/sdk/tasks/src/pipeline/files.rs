@@ -20,6 +20,7 @@ mod splits;
 mod tests;
 mod text;
 
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use serde::de::DeserializeOwned;
@@ -35,7 +36,7 @@ use self::lines::Lines;
 pub use self::options::{CsvOptions, TextOptions};
 use self::splits::{Split, plan_files};
 use self::text::Divert;
-use super::context::TaskContext;
+use super::context::{OpenFile, TaskContext};
 use super::diverted::BadRecord;
 use super::source::{PlanContext, SourcePart, SourceSpec};
 use crate::{Dataset, ObjectNames, Sources};
@@ -59,15 +60,27 @@ pub(crate) enum RowFormat {
     WholeFile,
 }
 
+/// The rows of one split.
+trait FileRows: Iterator + 'static {
+    /// The line of the latest row, and the byte from which lines are counted.
+    fn last_line(&self) -> Option<(usize, u64)> {
+        None
+    }
+}
+
+impl FileRows for std::iter::Once<Result<InputFile>> {}
+
 impl Sources {
     /// Reads the lines of text files, without their `\n` or `\r\n`.
     ///
     /// Compression and the encoding are detected. As in SQL, invalid bytes become U+FFFD.
+    #[track_caller]
     pub fn lines(&self, names: impl ObjectNames) -> Dataset<String> {
         self.read_lines(names.into_names(), None)
     }
 
     /// Like [`Sources::lines`], with options.
+    #[track_caller]
     pub fn lines_with(&self, names: impl ObjectNames, options: TextOptions) -> Dataset<String> {
         self.read_lines(names.into_names(), Some(options))
     }
@@ -76,11 +89,13 @@ impl Sources {
     ///
     /// Each file has its own delimiter, column order, encoding and compression, which are detected. A row that does not
     /// fit `T` fails the job, with its file, line and column.
+    #[track_caller]
     pub fn csv<T: DeserializeOwned + 'static>(&self, names: impl ObjectNames) -> Dataset<T> {
         self.read_csv(names.into_names(), None)
     }
 
     /// Like [`Sources::csv`], with options.
+    #[track_caller]
     pub fn csv_with<T: DeserializeOwned + 'static>(&self, names: impl ObjectNames, options: CsvOptions) -> Dataset<T> {
         self.read_csv(names.into_names(), Some(options))
     }
@@ -88,11 +103,13 @@ impl Sources {
     /// Reads JSON lines, values that span lines, or the objects of one array.
     ///
     /// Compression and the encoding are detected. A value that does not fit `T` fails the job, with its file and line.
+    #[track_caller]
     pub fn json<T: DeserializeOwned + 'static>(&self, names: impl ObjectNames) -> Dataset<T> {
         self.read_json(names.into_names(), None)
     }
 
     /// Like [`Sources::json`], with options.
+    #[track_caller]
     pub fn json_with<T: DeserializeOwned + 'static>(
         &self,
         names: impl ObjectNames,
@@ -102,24 +119,28 @@ impl Sources {
     }
 
     /// Gives each object as one [`InputFile`], whose bytes are fetched as they are read.
+    #[track_caller]
     pub fn files(&self, names: impl ObjectNames) -> Dataset<InputFile> {
         self.read_files("files", names.into_names(), RowFormat::WholeFile, true, |split, read| {
             Ok(std::iter::once(Ok(split.open(read))))
         })
     }
 
+    #[track_caller]
     fn read_lines(&self, names: Vec<String>, given: Option<TextOptions>) -> Dataset<String> {
         let options = given.clone().unwrap_or_default();
         let format = RowFormat::Lines(options.clone());
         self.read_files("lines", names, format, given.is_some(), move |split, read| Lines::open(split, read, &options))
     }
 
+    #[track_caller]
     fn read_csv<T: DeserializeOwned + 'static>(&self, names: Vec<String>, given: Option<CsvOptions>) -> Dataset<T> {
         let options = given.clone().unwrap_or_default();
         let format = RowFormat::Csv(options.clone());
         self.read_files("csv", names, format, given.is_some(), move |split, read| CsvRows::open(split, read, &options))
     }
 
+    #[track_caller]
     fn read_json<T: DeserializeOwned + 'static>(&self, names: Vec<String>, given: Option<TextOptions>) -> Dataset<T> {
         let options = given.clone().unwrap_or_default();
         let format = RowFormat::Json(options.clone());
@@ -128,7 +149,8 @@ impl Sources {
         })
     }
 
-    fn read_files<T: 'static, I: Iterator<Item = Result<T>> + 'static>(
+    #[track_caller]
+    fn read_files<T: 'static, I: FileRows<Item = Result<T>>>(
         &self,
         title: &'static str,
         names: Vec<String>,
@@ -160,7 +182,7 @@ fn read_splits<T, I, F>(
     open: F,
 ) -> Result<impl Iterator<Item = Result<T>> + use<T, I, F>>
 where
-    I: Iterator<Item = Result<T>>,
+    I: FileRows<Item = Result<T>>,
     F: Fn(&Split, &ReadChunk) -> Result<I>,
 {
     let mut splits = wire::decode::<Vec<Split>>(&task.part)?.into_iter();
@@ -168,19 +190,23 @@ where
     let divert =
         diverts_to.map(|folder| Rc::new(move |record: &BadRecord| diverting.divert(&folder, record)) as Divert);
     let task = task.clone();
-    let mut rows: Option<I> = None;
+    let mut rows: Option<Rc<RefCell<I>>> = None;
     Ok(std::iter::from_fn(move || {
         let error = loop {
-            match rows.as_mut().and_then(Iterator::next) {
+            match rows.as_ref().and_then(|rows| rows.borrow_mut().next()) {
                 Some(Ok(row)) => return Some(Ok(row)),
                 Some(Err(error)) => break error,
                 None => rows = None,
             }
+            OpenFile::set(None);
             let split = Split { divert: divert.clone(), ..splits.next()? };
-            task.state.file.replace(Some(split.file.name.clone()));
             task.set_place(format!("on '{}'", split.file.name));
             match open(&split, &chunk_reader(task.clone(), &split.file)) {
-                Ok(opened) => rows = Some(opened),
+                Ok(opened) => {
+                    let opened = rows.insert(Rc::new(RefCell::new(opened))).clone();
+                    let line = Rc::new(move || opened.try_borrow().ok()?.last_line());
+                    OpenFile::set(Some(OpenFile { name: split.file.name, line }));
+                }
                 Err(error) => break error,
             }
         };

@@ -1,6 +1,7 @@
 //! The stages of a pipeline, without the types of their rows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::panic::Location;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -36,6 +37,8 @@ pub(crate) struct Graph {
 pub(crate) struct Stage {
     pub(super) origin: Arc<Origin<Arc<Stage>>>,
     pub(super) title: String,
+    /// Where the user's code calls its source or its shuffle.
+    pub(super) caller: &'static Location<'static>,
     /// The length of the longest chain of operators that ends here.
     pub(super) depth: usize,
     /// Whether its operators leave the keys of pairs as they are.
@@ -94,6 +97,8 @@ pub(crate) struct Outline {
     pub(crate) counters: Vec<String>,
     /// The columns of the rows, if they go to a table.
     pub(super) columns: Option<Column>,
+    /// The file and the line of each stage. They may differ between builds, so the fingerprint leaves them out.
+    pub(super) callers: Vec<String>,
     /// All peers of a job must arrive at the same value.
     pub(crate) fingerprint: u64,
 }
@@ -118,7 +123,7 @@ struct Numbering {
 /// Erases the types of a pipeline's function.
 pub(crate) fn builder_of<A: Value, T: Value, R: Outcome<Dataset<T>> + 'static>(
     name: String,
-    function: fn(&Sources, A) -> R,
+    function: impl Fn(&Sources, A) -> R + Send + Sync + 'static,
 ) -> Arc<BuildGraph> {
     Arc::new(move |arguments, destination| {
         let arguments = decode(arguments)?;
@@ -137,6 +142,9 @@ impl Graph {
         let mut graph = numbering.graph;
         (graph.outline.outputs, graph.outline.counters, graph.outline.columns) = (outputs, counters, columns);
         graph.outline.fingerprint = xxh3_64_with_seed(&wire::encode(&graph.outline)?, hash_probe());
+        let file = |caller: &Location<'static>| caller.file().rsplit(['/', '\\']).next().unwrap_or_default().to_owned();
+        graph.outline.callers =
+            graph.stages.iter().map(|it| format!("{}:{}", file(it.caller), it.caller.line())).collect();
         Ok(graph)
     }
 }

@@ -157,7 +157,8 @@ impl Planner<'_> {
         let mut traits = StageTraits::default();
         traits.has_counters = counts && outline.role != StageRole::Sample;
         traits.rows_wanted = if let StageRole::FirstRows(rows) = outline.role { Some(rows) } else { None };
-        let id = self.writer.push(&outline.title, (Action::Run(order), sink, traits), parts, inputs)?;
+        let title = format!("{}: {}", self.outline.callers[stage], outline.title);
+        let id = self.writer.push(&title, (Action::Run(order), sink, traits), parts, inputs)?;
         self.writer.stages[id.0 as usize].buckets = buckets;
         self.planned.insert(stage, id);
         Ok(id)

@@ -63,11 +63,13 @@ impl Sources {
     ///
     /// A struct takes columns by name, a tuple by position, and any other type the only column. The query runs once for
     /// each job. Its rows are stored in the mesh until the job ends, so select only the columns that you need.
+    #[track_caller]
     pub fn sql<T: DeserializeOwned + 'static>(&self, query: impl Into<String>) -> Dataset<T> {
         self.sql_with(query, ())
     }
 
     /// Like [`Sources::sql`], with the values of placeholders: a tuple for `$1`, or a struct or a map for `$name`.
+    #[track_caller]
     pub fn sql_with<T: DeserializeOwned + 'static>(
         &self,
         query: impl Into<String>,

@@ -35,6 +35,7 @@ struct EncodedValues {
 
 impl Sources {
     /// The integers of a range, in ascending order. Only its bounds are sent.
+    #[track_caller]
     pub fn range(&self, range: Range<u64>) -> Dataset<u64> {
         let sequence = Sequence { numbers: range, row_bytes: 8, digest: 0 };
         self.dataset(
@@ -47,6 +48,7 @@ impl Sources {
     /// The given values, in their order. They must follow from the pipeline's arguments alone.
     ///
     /// Every peer holds all of them. Store a large collection with `Mesh::cache_values` instead.
+    #[track_caller]
     pub fn values<T: Value, C: IntoIterator<Item = T>>(&self, values: C) -> Dataset<T> {
         let values = match is_unordered::<C::IntoIter>() {
             true => sort_by_bytes(values.into_iter()).and_then(EncodedValues::new),

@@ -83,6 +83,7 @@ impl Sources {
         Self { partitions: None, diverts_to: None, allows_empty: false, counters: Arc::default() }
     }
 
+    #[track_caller]
     pub(crate) fn dataset<T: 'static, I: Iterator<Item = Result<T>> + 'static>(
         &self,
         title: &'static str,

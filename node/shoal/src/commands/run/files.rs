@@ -160,7 +160,7 @@ fn quoted_names(command: &str) -> impl Iterator<Item = &str> {
 
 /// The bytes of files, one behind the other.
 pub(super) fn contents(files: Vec<LocalFile>) -> impl Stream<Item = Result<Bytes, Error>> + Send + 'static {
-    let pieces = stream::iter(files).map(Ok).and_then(|file| async move {
+    let pieces = stream::iter(files).map(Ok::<_, Error>).and_then(|file| async move {
         let what = file.path.display().to_string();
         let failed = move |error: std::io::Error| Error::invalid(format!("cannot read '{what}': {error}"), "");
         let opened = tokio::fs::File::open(&file.path).await.map_err(&failed)?;

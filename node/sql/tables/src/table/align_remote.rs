@@ -35,7 +35,7 @@ pub async fn align_remote_to_records(
     let find = |at: u64| async move {
         let end = snapshot.bytes.min(at.saturating_add(window_bytes));
         let window = store.read_once(snapshot, at..end).await?;
-        Result::Ok(record_start(&window, delimiter, end == snapshot.bytes).map(|start| at + start as u64))
+        Result::<_>::Ok(record_start(&window, delimiter, end == snapshot.bytes).map(|start| at + start as u64))
     };
     let finds: Vec<_> = (step..snapshot.bytes).step_by(step as usize).map(find).collect();
     let cuts: Vec<Option<u64>> = stream::iter(finds).buffered(WINDOWS_AT_ONCE).try_collect().await?;

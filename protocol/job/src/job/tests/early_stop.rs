@@ -2,22 +2,20 @@ use shoal_types::StageTraits;
 
 use super::*;
 
-/// A stage of 100 tasks and its reader, on one peer with two slots.
-fn begun(traits: &StageTraits) -> (Job, Running) {
+/// A stage of 100 tasks and a reader of its first rows, on one peer with two slots.
+fn search(rows: u64) -> (Job, Running) {
     let stages = vec![stage(100, 1, vec![]), stage(1, 1, vec![StageInput::Broadcast(StageId(0))])];
     let (plan, mut running) = (JobPlan { stages, ..plan() }, vec![]);
     let mut job = Job::new(JobId::from_bytes([1; 10]), &plan, JobConfig::default(), |_, _| vec![]).unwrap();
-    job.describe_stage(StageId(0), traits);
+    let mut traits = StageTraits::default();
+    traits.rows_wanted = Some(rows);
+    job.describe_stage(StageId(0), &traits);
     apply(&mut running, job.handle(up(&[(1, 2)])));
     (job, running)
 }
 
-fn search(rows: u64) -> (Job, Running) {
-    begun(&StageTraits { rows_wanted: Some(rows), ..StageTraits::default() })
-}
-
 /// Ends the running task of a partition with so many rows, or with an error.
-fn end(job: &mut Job, running: &mut Running, partition: u32, rows: Result<u64>) -> Vec<Action> {
+fn end(job: &mut Job, running: &mut Running, partition: u32, rows: Result<u64, Error>) -> Vec<Action> {
     let (output, peer, _) = running.remove(running.iter().position(|it| it.0.task.partition == partition).unwrap());
     let event = match rows {
         Ok(rows) => {

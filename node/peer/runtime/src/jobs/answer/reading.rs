@@ -155,7 +155,7 @@ impl Reading {
                 for _ in 0..skipped {
                     frames.try_next().await?;
                 }
-                Result::Ok(frames.map_ok(move |frame| (at, frame)))
+                Result::<_>::Ok(frames.map_ok(move |frame| (at, frame)))
             }
         };
         let outputs = self.part.outputs.clone().into_iter().enumerate().skip(position.output);

@@ -76,7 +76,7 @@ impl Jobs {
             let (job, was_listed) = (record.job, !record.is_expired(now_ms));
             let is_needed = record.options.is_detached && record.submitted_ms >= script_since_ms;
             let is_removed = !is_needed && self.remove_whole(record, entry.manifest.etag).await?;
-            Result::Ok((job, was_listed, is_removed))
+            Result::<_>::Ok((job, was_listed, is_removed))
         };
         let removals: Vec<_> = ended.into_iter().map(remove).collect();
         let mut removals = stream::iter(removals).buffer_unordered(REMOVED_AT_ONCE);

@@ -5,12 +5,13 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use bytes::Bytes;
 use futures::lock::Mutex;
+use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::client_load::ClientRequest;
 use shoal_messages::{Capability, release_of};
 use shoal_objects::gc::holds::Hold;
-use shoal_types::{BuildRule, Caller, ErrorClass, JobOptions, JobWork, Result, Shipment};
+use shoal_types::{BuildRule, Caller, ErrorClass, JobOptions, JobWork, Result, RustJob, Shipment};
 
 use crate::jobs::Jobs;
 use crate::jobs::record::JobRecord;
@@ -71,15 +72,35 @@ impl Jobs {
     /// Adds this program's code to a job of one of its tasks, unless the job names its builds.
     pub(super) async fn add_own_shipment(&self, work: &mut JobWork) -> Result<()> {
         if let JobWork::Rust(job) = work
-            && self.own_shipment.get().is_some()
-            && self.capabilities.own.contains(&Capability::task_of(job))
-            && job.builds == BuildRule::ONE
+            && self.ships(job)
         {
             let has_hosts = self.has_seen_stock_member() || self.has_guest_with_workers().await;
             let shipment = if has_hosts { self.store_own_shipment().await? } else { None };
             job.builds = shipment.map_or(BuildRule::ONE, BuildRule::Shipped);
         }
         Ok(())
+    }
+
+    /// Refuses a job of this program before its code is uploaded, if no peer of `shoal up` runs programs.
+    pub(super) async fn check_hosts(
+        self: &Arc<Self>,
+        caller: &Caller,
+        work: &JobWork,
+        options: JobOptions,
+    ) -> Result<()> {
+        let (Some(own), Some(job)) = (self.own_shipment.get(), work.as_rust()) else { return Ok(()) };
+        if !self.ships(job) || !self.has_seen_stock_member() || own.stored.lock().await.is_some() {
+            return Ok(());
+        }
+        let engines = self.capabilities.peers_with(&Capability::engine());
+        let asked = engines.iter().map(|(peer, it)| self.capabilities.runs_programs(*peer, it.incarnation));
+        let refuses = |runs: Result<bool>| std::future::ready(runs == Ok(false));
+        if engines.is_empty() || !FuturesUnordered::from_iter(asked).all(refuses).await {
+            return Ok(());
+        }
+        // Such peers refuse it without looking for its chunks.
+        let builds = BuildRule::Shipped(Arc::new(own.packed.shipment.clone()));
+        self.check_shipment(caller, &JobWork::Rust(RustJob { builds, ..job.clone() }), options).await
     }
 
     /// Refuses shipped code that the caller may not run, or that all peers refuse.
@@ -128,6 +149,12 @@ impl Jobs {
             infos.any(|info| !info.is_guest && release_of(&info.version) == info.version)
         });
         self.own_shipment.get().is_some_and(|own| own.has_seen_stock_member.fetch_or(is_known, Relaxed) || is_known)
+    }
+
+    fn ships(&self, job: &RustJob) -> bool {
+        self.own_shipment.get().is_some()
+            && self.capabilities.own.contains(&Capability::task_of(job))
+            && job.builds == BuildRule::ONE
     }
 
     /// Whether a live guest offers to run code. An operator's guest must not take the jobs from library peers.

@@ -17,6 +17,7 @@ use self::field::{RowError, Spelling};
 pub(super) use self::layout::Layout;
 use self::row::Row;
 use super::CsvOptions;
+use super::FileRows;
 use super::input_file::ReadChunk;
 use super::shape::Shape;
 use super::splits::Split;
@@ -30,7 +31,9 @@ const BATCH_RECORDS: usize = 256;
 
 pub(crate) struct CsvRows<T> {
     reader: Reader,
-    rows: VecDeque<T>,
+    /// Each with the number of its record in the batch.
+    rows: VecDeque<(T, usize)>,
+    last_record: usize,
     /// What follows the rows.
     error: Option<Error>,
 }
@@ -52,7 +55,7 @@ struct Reader {
 impl<T: DeserializeOwned> CsvRows<T> {
     pub(crate) fn open(split: &Split, read: &ReadChunk, options: &CsvOptions) -> Result<Self> {
         let reader = Reader::open(split, read, options, Shape::of::<T>())?;
-        Ok(Self { reader, rows: VecDeque::new(), error: None })
+        Ok(Self { reader, rows: VecDeque::new(), last_record: 0, error: None })
     }
 
     /// Reads rows up to the end of a batch or to an error. Returns `false` at the end of the split.
@@ -66,7 +69,7 @@ impl<T: DeserializeOwned> CsvRows<T> {
             reader.next_record = record + 1;
             if reader.is_row(record)? {
                 match Row::new(&texts, record, &reader.columns, &reader.spelling).read() {
-                    Ok(row) => self.rows.push_back(row),
+                    Ok(row) => self.rows.push_back((row, record)),
                     Err(error) => reader.reject_row(record, &error)?,
                 }
             }
@@ -86,7 +89,16 @@ impl<T: DeserializeOwned> Iterator for CsvRows<T> {
                 Err(error) => self.error = Some(error),
             }
         }
-        self.rows.pop_front().map(Ok).or_else(|| self.error.take().map(Err))
+        let Some((row, record)) = self.rows.pop_front() else { return self.error.take().map(Err) };
+        self.last_record = record;
+        Some(Ok(row))
+    }
+}
+
+impl<T: DeserializeOwned + 'static> FileRows for CsvRows<T> {
+    fn last_line(&self) -> Option<(usize, u64)> {
+        let Self { reader, last_record, .. } = self;
+        (*last_record < reader.records.len()).then(|| reader.text.line_of(reader.range_of(*last_record).start))
     }
 }
 

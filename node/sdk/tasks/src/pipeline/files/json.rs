@@ -5,11 +5,11 @@ use std::marker::PhantomData;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use shoal_types::Result;
 
-use super::TextOptions;
 use super::input_file::ReadChunk;
 use super::shape::Shape;
 use super::splits::Split;
 use super::text::{InvalidBytes, Text};
+use super::{FileRows, TextOptions};
 
 pub(super) struct JsonRows<T> {
     text: Text,
@@ -61,6 +61,12 @@ impl<T: DeserializeOwned> JsonRows<T> {
             self.text.consume(end);
         }
         Ok(None)
+    }
+}
+
+impl<T: DeserializeOwned + 'static> FileRows for JsonRows<T> {
+    fn last_line(&self) -> Option<(usize, u64)> {
+        Some(self.text.last_line())
     }
 }
 

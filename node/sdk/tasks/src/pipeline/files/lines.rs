@@ -2,16 +2,22 @@
 
 use shoal_types::Result;
 
-use super::TextOptions;
 use super::input_file::ReadChunk;
 use super::splits::Split;
 use super::text::{InvalidBytes, Text};
+use super::{FileRows, TextOptions};
 
 pub(super) struct Lines(Text);
 
 impl Lines {
     pub(super) fn open(split: &Split, read: &ReadChunk, options: &TextOptions) -> Result<Self> {
         Text::open(split, read, options, InvalidBytes::Replace).map(Self)
+    }
+}
+
+impl FileRows for Lines {
+    fn last_line(&self) -> Option<(usize, u64)> {
+        Some(self.0.last_line())
     }
 }
 

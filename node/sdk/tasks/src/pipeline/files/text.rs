@@ -172,8 +172,14 @@ impl Text {
         before_end.last().filter(|(at, _)| *at >= self.consumed + range.start).map(|(_, what)| *what)
     }
 
+    /// Like [`Text::line_of`], for the last byte that was consumed.
+    pub(super) fn last_line(&self) -> (usize, u64) {
+        let (line, start) = self.line_of(0);
+        (line - usize::from(self.window.as_bytes()[..self.consumed].ends_with(&[self.line_end])), start)
+    }
+
     /// Returns the line of an offset in the rest, and the byte from which it is counted.
-    fn line_of(&self, offset: usize) -> (usize, u64) {
+    pub(super) fn line_of(&self, offset: usize) -> (usize, u64) {
         let line = 1 + self.dropped_lines + self.count_lines(self.consumed + offset);
         let earlier = self.earlier_lines.get_or_init(|| {
             let mut lines = 0;

@@ -31,6 +31,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     /// Collects the values of each key, in their order. The order of the keys is reproducible, but not sorted.
     ///
     /// The job fails if the values of one key exceed a peer's memory. [`Dataset::map_groups`] has no such limit.
+    #[track_caller]
     pub fn group_by_key(self) -> Dataset<(K, Vec<V>)> {
         self.groups().then_keeping_keys("collect", (), |groups, _, task| {
             let context = task.clone();
@@ -45,6 +46,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     /// Calls a function once for each key, with an iterator over its values in their order.
     ///
     /// The values of a hot key are streamed from disk, so they may exceed memory.
+    #[track_caller]
     pub fn map_groups<U: 'static>(self, map: impl Fn(K, Rows<V>) -> U + Send + Sync + 'static) -> Dataset<U> {
         self.groups().then("map_groups", map, |groups, map, task| {
             let task = task.clone();
@@ -58,6 +60,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     /// Gives each key with an iterator over its values, in a stable ascending order. Follow it with `map` or `flat_map`.
     ///
     /// The values of a hot key are sorted on disk, so they may exceed memory.
+    #[track_caller]
     pub fn group_sorted_by(
         self,
         compare: impl Fn(&V, &V) -> Ordering + Send + Sync + 'static,
@@ -79,6 +82,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     }
 
     /// Like [`Dataset::group_sorted_by`], by a key of each value, such as its time.
+    #[track_caller]
     pub fn group_sorted_by_key<S: Ord>(self, key: impl Fn(&V) -> S + Send + Sync + 'static) -> Dataset<(K, Rows<V>)> {
         self.group_sorted_by(move |one, other| key(one).cmp(&key(other)))
     }
@@ -86,6 +90,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     /// Gives each key of either dataset with an iterator over its values in each. Follow it with `map` or `flat_map`.
     ///
     /// The values keep their order. Those of a hot key are streamed from disk, so they may exceed memory.
+    #[track_caller]
     pub fn cogroup<W: Value>(self, other: Dataset<(K, W)>) -> Dataset<Cogroup<K, V, W>> {
         let both = self.map_values(|left| (Some(left), None)).union(other.map_values(|right| (None, Some(right))));
         both.groups().then_keeping_keys("cogroup", (), |groups, _, task| {
@@ -109,6 +114,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
         })
     }
 
+    #[track_caller]
     fn groups(self) -> Dataset<(K, Group<V>)> {
         let (side, stages) = Side::new(self);
         Dataset::shuffled("group", [stages], Partitioning::ByKey, move |task| {

@@ -42,31 +42,37 @@ impl<K: Key + Clone, V: Value + Clone> Dataset<(K, V)> {
     /// Each side is shuffled, unless it was cached [partitioned by key](Self::partition_by_key). Both may exceed
     /// memory, even for one key. If one side is small, a lookup in a broadcast `HashMap` is faster. Unlike `NULL` in
     /// SQL, a key of `None` matches another.
+    #[track_caller]
     pub fn join<W: Value + Clone>(self, other: Dataset<(K, W)>) -> Dataset<(K, (V, W))> {
         self.join_with("join", other, [false, false], Option::zip)
     }
 
     /// Like [`Dataset::join`], and also keeps the rows of this dataset that have no match.
+    #[track_caller]
     pub fn left_join<W: Value + Clone>(self, other: Dataset<(K, W)>) -> Dataset<(K, (V, Option<W>))> {
         self.join_with("left_join", other, [true, false], |left, right| Some((left?, right)))
     }
 
     /// Like [`Dataset::join`], and also keeps the rows of `other` that have no match.
+    #[track_caller]
     pub fn right_join<W: Value + Clone>(self, other: Dataset<(K, W)>) -> Dataset<(K, (Option<V>, W))> {
         self.join_with("right_join", other, [false, true], |left, right| Some((left, right?)))
     }
 
     /// Like [`Dataset::join`], and also keeps the rows of both sides that have no match.
+    #[track_caller]
     pub fn full_join<W: Value + Clone>(self, other: Dataset<(K, W)>) -> Dataset<Joined<K, V, W>> {
         self.join_with("full_join", other, [true, true], |left, right| Some((left, right)))
     }
 
     /// Keeps the rows whose key occurs in `other`, each once.
+    #[track_caller]
     pub fn semi_join<W: 'static>(self, other: Dataset<(K, W)>) -> Self {
         self.join_with("semi_join", other.distinct_keys(), [false, false], |left, right| right.and(left))
     }
 
     /// Keeps the rows whose key does not occur in `other`.
+    #[track_caller]
     pub fn anti_join<W: 'static>(self, other: Dataset<(K, W)>) -> Self {
         self.join_with("anti_join", other.distinct_keys(), [true, false], |left, right| {
             left.filter(|_| right.is_none())
@@ -74,6 +80,7 @@ impl<K: Key + Clone, V: Value + Clone> Dataset<(K, V)> {
     }
 
     /// `select` turns a row of the full outer join into a result, or drops it.
+    #[track_caller]
     fn join_with<W: Value + Clone, R: 'static>(
         self,
         title: &str,
@@ -123,6 +130,7 @@ impl<K: Key + Clone, V: Value + Clone> Dataset<(K, V)> {
 }
 
 impl<K: Key, W: 'static> Dataset<(K, W)> {
+    #[track_caller]
     fn distinct_keys(self) -> Dataset<(K, ())> {
         self.map_values(drop).reduce_by_key(|(), ()| ())
     }

@@ -69,7 +69,10 @@ impl<T: 'static> Dataset<T> {
     where
         C: IntoIterator<Item: Value> + 'static,
     {
-        self.then("map_partitions", map, |rows, map, task| flatten(task, std::iter::once(Ok(map(rows)))))
+        self.then("map_partitions", map, |rows, map, task| {
+            task.state.reads_ahead.set(true);
+            flatten(task, std::iter::once(Ok(map(rows))))
+        })
     }
 }
 

@@ -37,6 +37,7 @@ impl<T: 'static> Dataset<T> {
     ) -> Dataset<U> {
         assert!(concurrency > 0, "map_async needs a concurrency of 1 or more");
         self.then("map_async", (concurrency, map), |rows, function, task| {
+            task.state.reads_ahead.set(true);
             let concurrency = function.0;
             let futures = rows.map(move |row| {
                 let function = function.clone();

@@ -19,6 +19,7 @@ impl<T: 'static> Dataset<T> {
     }
 
     /// A dataset with one row: the number of rows in this one.
+    #[track_caller]
     pub fn count(self) -> Dataset<u64> {
         self.fold(|| 0, |count, _| count + 1).reduce(|earlier, later| earlier + later)
     }
@@ -28,6 +29,7 @@ impl<T: Value> Dataset<T> {
     /// Combines all rows into one. The result is empty if this dataset is.
     ///
     /// `reduce` must be associative. It gets the earlier value first, so it need not be commutative.
+    #[track_caller]
     pub fn reduce(self, reduce: impl Fn(T, T) -> T + Send + Sync + 'static) -> Self {
         self.summarize("reduce", move |rows| rows.reduce(&reduce))
     }
@@ -35,16 +37,19 @@ impl<T: Value> Dataset<T> {
     /// The first `count` rows. Partitions run in their order, and the stage ends once it has given that many.
     ///
     /// As with an iterator, an error in a later partition does not fail the job.
+    #[track_caller]
     pub fn take(self, count: usize) -> Self {
         self.summarize_as(StageRole::FirstRows(count as u64), "take", move |rows| rows.take(count))
     }
 
     /// The first row for which the predicate is true, if there is one. It stops early, as [`Dataset::take`] does.
+    #[track_caller]
     pub fn find_first(self, is_wanted: impl Fn(&T) -> bool + Send + Sync + 'static) -> Self {
         self.filter(is_wanted).take(1)
     }
 
     /// Applies a function to each partition, and again to the concatenation of its results.
+    #[track_caller]
     pub(super) fn summarize<C: IntoIterator<Item = T> + 'static>(
         self,
         title: &str,
@@ -53,6 +58,7 @@ impl<T: Value> Dataset<T> {
         self.summarize_as(StageRole::Complete, title, summarize)
     }
 
+    #[track_caller]
     fn summarize_as<C: IntoIterator<Item = T> + 'static>(
         self,
         role: StageRole,

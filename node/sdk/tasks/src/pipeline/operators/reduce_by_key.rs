@@ -26,6 +26,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     ///
     /// `reduce` must be associative. It gets the earlier value first, so it need not be commutative. Each task
     /// combines its own values before the shuffle, which makes this much cheaper than [`Dataset::group_by_key`].
+    #[track_caller]
     pub fn reduce_by_key(self, reduce: impl Fn(V, V) -> V + Send + Sync + 'static) -> Self {
         let total = Arc::new(move |earlier: Option<V>, later| match earlier {
             Some(earlier) => reduce(earlier, later),
@@ -57,6 +58,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     ///
     /// Each task folds its own values before the shuffle, starting from `initial()`. `merge` then combines those states
     /// as in [`Dataset::reduce_by_key`].
+    #[track_caller]
     pub fn fold_by_key<A: Value>(
         self,
         initial: impl Fn() -> A + Send + Sync + 'static,
@@ -73,6 +75,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
 
 impl<T: Key> Dataset<T> {
     /// Keeps the first of each set of equal rows. The order is reproducible, but not sorted.
+    #[track_caller]
     pub fn distinct(self) -> Self {
         self.map(|row| (row, ())).reduce_by_key(|(), ()| ()).map(|(row, ())| row)
     }

@@ -37,6 +37,7 @@ impl<K: Key, V: Value> Dataset<(K, V)> {
     /// Use it last in a pipeline that you cache. Later jobs then join, group and reduce the cached pairs without
     /// shuffling them. The results of joins, `reduce_by_key` and `group_by_key` are already partitioned in this way,
     /// and `filter` and `map_values` preserve that.
+    #[track_caller]
     pub fn partition_by_key(self) -> Self {
         let (side, stages) = Side::new(self);
         Self::shuffled("partition_by_key", [stages], Partitioning::ByKey, move |task| {

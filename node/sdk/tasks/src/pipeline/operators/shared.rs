@@ -14,6 +14,7 @@ impl<T: Value> Dataset<T> {
     /// Computes the rows once, for all clones of the result. They keep their partitions and their order.
     ///
     /// The rows are serialized, and spill to disk like a shuffle. To use them in several jobs, see `Mesh::cache`.
+    #[track_caller]
     pub fn shared(self) -> Self {
         Self::new("shared", same_partitions(vec![self.into_outputs()]), |task| {
             Ok(Rows::of_run(task, task.take_input()))
@@ -21,6 +22,7 @@ impl<T: Value> Dataset<T> {
     }
 
     /// Pairs each row with its position in the dataset, from 0. Earlier operators run once, as with [`Dataset::shared`].
+    #[track_caller]
     pub fn zip_with_index(self) -> Dataset<(T, u64)> {
         let outputs = self.into_outputs();
         let counts = Dataset::new("count", same_partitions(vec![outputs.clone()]), |task| {

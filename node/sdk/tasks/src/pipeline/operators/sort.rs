@@ -37,6 +37,7 @@ impl<T: Value> Dataset<T> {
     ///
     /// The operators since the last shuffle run twice for a large input: first to sample it, and then to partition
     /// it. If they are costly, call [`Dataset::shared`] before sorting.
+    #[track_caller]
     pub fn sort(self) -> Self
     where
         T: Ord,
@@ -45,11 +46,13 @@ impl<T: Value> Dataset<T> {
     }
 
     /// Like [`Dataset::sort`], by a key of each row. The key is computed for each comparison.
+    #[track_caller]
     pub fn sort_by_key<K: Ord>(self, key: impl Fn(&T) -> K + Send + Sync + 'static) -> Self {
         self.sort_by(move |one, other| key(one).cmp(&key(other)))
     }
 
     /// Like [`Dataset::sort`], by a total order such as [`f64::total_cmp`].
+    #[track_caller]
     pub fn sort_by(self, compare: impl Fn(&T, &T) -> Ordering + Send + Sync + 'static) -> Self {
         let compare = Arc::new(compare);
         let splitters = self.clone().splitters(compare.clone());
@@ -63,6 +66,7 @@ impl<T: Value> Dataset<T> {
     }
 
     /// Rows that divide this dataset into ranges of about the same size, in ascending order.
+    #[track_caller]
     fn splitters(self, compare: Arc<impl Fn(&T, &T) -> Ordering + Send + Sync + 'static>) -> Self {
         let mut samples = self.into_stages(|rows, task| Buckets::write_all(task, sample(rows)?));
         samples.iter_mut().for_each(|stage| stage.role = StageRole::Sample);

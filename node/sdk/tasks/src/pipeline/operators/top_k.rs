@@ -6,6 +6,7 @@ use crate::{Dataset, Rows, Value};
 
 impl<T: Value> Dataset<T> {
     /// The `count` greatest rows, in descending order. Each task holds at most twice that many in memory.
+    #[track_caller]
     pub fn top_k(self, count: usize) -> Self
     where
         T: Ord,
@@ -14,11 +15,13 @@ impl<T: Value> Dataset<T> {
     }
 
     /// Like [`Dataset::top_k`], by a key of each row. Wrap the key in [`Reverse`](std::cmp::Reverse) for the smallest.
+    #[track_caller]
     pub fn top_k_by_key<K: Ord>(self, count: usize, key: impl Fn(&T) -> K + Send + Sync + 'static) -> Self {
         self.top_k_by(count, move |one, other| key(one).cmp(&key(other)))
     }
 
     /// Like [`Dataset::top_k`], by a total order such as [`f64::total_cmp`]. Of equal rows, the earlier ones win.
+    #[track_caller]
     pub fn top_k_by(self, count: usize, compare: impl Fn(&T, &T) -> Ordering + Send + Sync + 'static) -> Self {
         self.summarize("top_k", move |rows| greatest(rows, count, &compare))
     }
