@@ -128,7 +128,7 @@ fn typed_rows_survive_a_table_and_a_write_is_whole_or_absent() {
         assert!(shown.contains("orders made") && shown.contains("query_source.rs:"), "{shown}");
         let types: Vec<(String, String)> =
             program.sql("SELECT typeof(total), typeof(hash) FROM shop.orders", ()).await.unwrap();
-        assert_eq!(types[0], ("DECIMAL(38,0)".into(), "BLOB".into()));
+        assert_eq!(types[0], ("DECIMAL(38,0)".into(), "BYTEA".into()));
         for _ in 0..2 {
             submit(7, 9).request_id("again").append_table("shop.orders").await.unwrap();
         }

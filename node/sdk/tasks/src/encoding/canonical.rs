@@ -22,7 +22,7 @@ impl<T: Serialize + ?Sized> Serialize for Canonical<'_, T> {
 /// Wraps a serializer, or the state of one within a compound value.
 struct Sorting<S> {
     inner: S,
-    /// Whether it writes JSON.
+    /// Whether it writes JSON or the columns of a table.
     is_readable: bool,
 }
 
@@ -62,7 +62,7 @@ macro_rules! forward_floats {
     ($($method:ident($type:ty);)+) => {$(
         fn $method(self, value: $type) -> Result<S::Ok, S::Error> {
             // JSON would have null in its place.
-            if self.is_readable && !value.is_finite() {
+            if !value.is_finite() && type_name::<S::Error>() == type_name::<serde_json::Error>() {
                 return Err(S::Error::custom(format_args!("it holds the number {value}")));
             }
             self.inner.$method(value)
