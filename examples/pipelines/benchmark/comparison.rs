@@ -33,7 +33,7 @@ pub(crate) fn report(workloads: &[(&str, Workload)], renoir: Option<&Path>) -> R
     }
     println!("Seconds (processor seconds) of the median of {RUNS} runs. Every answer is checked.");
     println!("Cached: the bytes of input files, by the system and the peers. Every run parses them again.");
-    println!("The times of k-means and PageRank include generating and caching their data.\n");
+    println!("The times of the loops include generating and caching their data.\n");
     print_row("", SIDES[..sides.len()].iter().copied().map(String::from));
     let mut times = Vec::new();
     for &(name, workload) in workloads {
@@ -86,6 +86,7 @@ fn sort(answer: &mut Answer) {
     match answer {
         Answer::Totals(totals) => totals.sort(),
         Answer::Ranks(ranks) => ranks.sort_by_key(|(page, _)| *page),
+        Answer::Labels(labels) => labels.sort_unstable(),
         Answer::Numbers(_) | Answer::Nothing => {}
     }
 }
@@ -94,6 +95,7 @@ fn agree(a: &Answer, b: &Answer, tolerance: f64) -> bool {
     let is_close = |a: f64, b: f64| (a - b).abs() <= tolerance * b.abs();
     match (a, b) {
         (Answer::Totals(a), Answer::Totals(b)) => a == b,
+        (Answer::Labels(a), Answer::Labels(b)) => a == b,
         (Answer::Ranks(a), Answer::Ranks(b)) => {
             a.len() == b.len() && a.iter().zip(b).all(|(a, b)| a.0 == b.0 && is_close(a.1, b.1))
         }
@@ -116,7 +118,6 @@ fn print_ratios(workloads: &[(&str, Workload)], times: &[Vec<f64>]) {
         print_row(name, [cell(over_rayon), cell(speedup), over_renoir.map_or("not run".into(), cell)]);
         averaged.extend(over_renoir.filter(|_| workload != Workload::DensePageRank));
     }
-    print_row("aim", ["≤ 1.3", "≥ 1.5, k-means 1.8", "mean ≤ 1.0"].map(String::from));
     if averaged.len() > 1 {
         let mean = averaged.iter().product::<f64>().powf(1.0 / averaged.len() as f64);
         println!("\nGeometric mean of the times over Renoir's, without dense-page-rank: {mean:.2}");

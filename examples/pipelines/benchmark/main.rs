@@ -24,18 +24,19 @@ use crate::workloads::Workload;
 const USAGE: &str = "\
 usage: pipelines-benchmark [--renoir PROGRAM] [--join-mb MB] [PART]...
 
-  PART              word-count, join, k-means, page-rank, dense-page-rank, or compare for these five;
+  PART              word-count, join, k-means, page-rank, components, dense-page-rank, or compare for these six;
                     rounds; model; large-join. The default is all of them.
   --renoir PROGRAM  Renoir's side, which examples/pipelines/benchmark/run builds
   --join-mb MB      the size of the large join, 4000 by default. TMPDIR needs three times as much room.
 
 example: pipelines-benchmark compare rounds";
 
-const WORKLOADS: [(&str, Workload); 5] = [
+const WORKLOADS: [(&str, Workload); 6] = [
     ("word-count", Workload::WordCount),
     ("join", Workload::Join),
     ("k-means", Workload::KMeans),
     ("page-rank", Workload::PageRank),
+    ("components", Workload::Components),
     ("dense-page-rank", Workload::DensePageRank),
 ];
 

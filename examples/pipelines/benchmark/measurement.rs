@@ -18,6 +18,7 @@ pub(crate) type Result<T> = std::result::Result<T, Box<dyn std::error::Error + S
 pub(crate) enum Answer {
     Totals(Vec<(String, u64)>),
     Ranks(Vec<(u64, f64)>),
+    Labels(Vec<(u64, u64)>),
     Numbers(Vec<f64>),
     Nothing,
 }

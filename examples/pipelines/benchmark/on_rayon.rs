@@ -19,6 +19,7 @@ pub(crate) fn run(workload: Workload, data: &Path) -> Answer {
         Workload::Join => join(data),
         Workload::KMeans => k_means(),
         Workload::PageRank => page_rank(),
+        Workload::Components => components(),
         Workload::DensePageRank => dense_page_rank(),
     }
 }
@@ -57,6 +58,23 @@ fn page_rank() -> Answer {
         ranks.values_mut().for_each(|rank| *rank = damp(*rank));
     }
     Answer::Ranks(ranks.into_iter().collect())
+}
+
+fn components() -> Answer {
+    let mut graph = HashMap::<u64, Vec<u64>>::default();
+    (0..NODES).flat_map(node_edges).for_each(|(node, other)| graph.entry(node).or_default().push(other));
+    let graph = Vec::from_iter(graph);
+    let mut labels: HashMap<u64, (u64, u64)> = (0..NODES).map(|node| (node, (u64::MAX, node))).collect();
+    while labels.values().any(|(own, least)| least < own) {
+        let sent =
+            per_thread(&graph).flat_map_iter(|(node, others)| offers(*node, labels[node].1, others.iter().copied()));
+        let add = |mut labels: HashMap<_, _>, (node, offer)| {
+            labels.entry(node).and_modify(|known| *known = least_offer(*known, offer)).or_insert(offer);
+            labels
+        };
+        labels = sent.fold(HashMap::default, add).reduce_with(|a, b| b.into_iter().fold(a, add)).unwrap_or_default();
+    }
+    Answer::Labels(labels.into_iter().map(|(node, (_, label))| (node, label)).collect())
 }
 
 fn dense_page_rank() -> Answer {

@@ -75,6 +75,8 @@ fn tasks() -> Tasks {
         .pipeline(LINKS_BY_PAGE, |from, ()| links(from, ()).partition_by_key())
         .pipeline(NEXT_RANKS, next_ranks)
         .pipeline(RANK_SUMS, rank_sums)
+        .add(graph)
+        .add(relabel)
 }
 
 async fn answer(mesh: &Mesh, request: Request, data: &Path) -> Result<Answer> {
@@ -95,6 +97,7 @@ async fn answer(mesh: &Mesh, request: Request, data: &Path) -> Result<Answer> {
         Request::Workload(Workload::Join) => Ok(Answer::Totals(mesh.run(JOIN, ()).await?)),
         Request::Workload(Workload::KMeans) => k_means(mesh).await,
         Request::Workload(Workload::PageRank) => page_rank(mesh).await,
+        Request::Workload(Workload::Components) => components(mesh).await,
         Request::Workload(Workload::DensePageRank) => dense_page_rank(mesh).await,
     }
 }
@@ -154,6 +157,38 @@ fn next_ranks(from: &Sources, (links, ranks): (Cached<Links>, Option<Cached<Rank
         .flat_map(|(_, (targets, rank))| shares(targets.into_iter(), rank))
         .reduce_by_key(|a, b| a + b)
         .map_values(damp)
+}
+
+async fn components(mesh: &Mesh) -> Result<Answer> {
+    let graph = mesh.cache(Pipeline::of(graph), ()).await?;
+    let mut labels = None;
+    loop {
+        let (next, counters) = mesh.cache_counted(Pipeline::of(relabel), (graph.clone(), labels)).await?;
+        if counters["changed"] == 0 {
+            return Ok(Answer::Labels(mesh.collect(&next).await?));
+        }
+        labels = Some(next);
+    }
+}
+
+fn graph(from: &Sources, (): ()) -> Dataset<Links> {
+    from.partitions(PAGE_PARTITIONS).range(0..NODES).flat_map(node_edges).group_by_key()
+}
+
+fn relabel(from: &Sources, (graph, labels): (Cached<Links>, Option<Cached<(u64, u64)>>)) -> Dataset<(u64, u64)> {
+    let changed = from.counter("changed");
+    let labels = match labels {
+        Some(labels) => from.cached(&labels),
+        None => from.partitions(PAGE_PARTITIONS).range(0..NODES).map(|node| (node, node)),
+    };
+    from.cached(&graph)
+        .join(labels)
+        .flat_map(|(node, (neighbours, label))| offers(node, label, neighbours.into_iter()))
+        .reduce_by_key(least_offer)
+        .map_values(move |(own, least)| {
+            changed.add((least < own).into());
+            least
+        })
 }
 
 async fn dense_page_rank(mesh: &Mesh) -> Result<Answer> {

@@ -18,6 +18,9 @@ pub(crate) const PAGE_RANK_ROUNDS: usize = 10;
 pub(crate) const FIRST_RANK: f64 = 1.0 / PAGES as f64;
 const DAMPING: f64 = 0.85;
 
+pub(crate) const NODES: u64 = 200_000;
+const COMPONENT_NODES: u64 = 1_000;
+
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Workload {
     WordCount,
@@ -25,6 +28,8 @@ pub(crate) enum Workload {
     KMeans,
     /// Ranks are keyed by page and joined with the links, so no machine needs all of them.
     PageRank,
+    /// Each node takes the least label of its neighbours, until none changes.
+    Components,
     /// Ranks are one vector that every worker reads.
     DensePageRank,
 }
@@ -107,6 +112,25 @@ pub(crate) fn shares(targets: impl ExactSizeIterator<Item = u64>, rank: f64) -> 
 
 pub(crate) fn damp(received: f64) -> f64 {
     (1.0 - DAMPING) * FIRST_RANK + DAMPING * received
+}
+
+/// Two edges from a node to others nearby, each in both directions.
+pub(crate) fn node_edges(node: u64) -> Vec<(u64, u64)> {
+    let other = |edge| node - node % COMPONENT_NODES + random(2 * node + edge) % COMPONENT_NODES;
+    [other(0), other(1)].into_iter().flat_map(|other| [(node, other), (other, node)]).collect()
+}
+
+/// Sends a node's label to itself and to its neighbours, as the receiver's own label and a candidate.
+pub(crate) fn offers(
+    node: u64,
+    label: u64,
+    neighbours: impl Iterator<Item = u64>,
+) -> impl Iterator<Item = (u64, (u64, u64))> {
+    neighbours.map(move |other| (other, (u64::MAX, label))).chain([(node, (label, label))])
+}
+
+pub(crate) fn least_offer(a: (u64, u64), b: (u64, u64)) -> (u64, u64) {
+    (a.0.min(b.0), a.1.min(b.1))
 }
 
 impl Default for ClusterSums {

@@ -30,6 +30,7 @@ fn main() -> Result<()> {
             Workload::Join => join(context, &data),
             Workload::KMeans => k_means(context),
             Workload::PageRank => page_rank(context),
+            Workload::Components => components(context),
             Workload::DensePageRank => dense_page_rank(context),
         };
         Ok(answer.ok_or("Renoir gave no result")?)
@@ -100,6 +101,33 @@ fn page_rank(context: StreamContext) -> Option<Answer> {
     let ranks = ranks.collect_vec();
     context.execute_blocking();
     ranks.get().map(Answer::Ranks)
+}
+
+fn components(context: StreamContext) -> Option<Answer> {
+    let graph = range(&context, NODES)
+        .flat_map(node_edges)
+        .group_by(|(node, _)| *node)
+        .fold(Vec::new(), |neighbours, (_, other)| neighbours.push(other))
+        .unkey();
+    let (state, labels) = range(&context, NODES).map(|node| (node, (node, node))).iterate(
+        usize::MAX,
+        false,
+        |labels, _| {
+            labels
+                .join(graph, |(node, _)| *node, |(node, _)| *node)
+                .drop_key()
+                .flat_map(|((node, (_, label)), (_, neighbours))| offers(node, label, neighbours.into_iter()))
+                .group_by_reduce(|(node, _)| *node, |known, (_, offer)| known.1 = least_offer(known.1, offer))
+                .drop_key()
+        },
+        |has_changed: &mut bool, (_, (own, least))| *has_changed |= least < own,
+        |has_changed, other| *has_changed |= other,
+        take,
+    );
+    state.for_each(drop);
+    let labels = labels.map(|(node, (_, label))| (node, label)).collect_vec();
+    context.execute_blocking();
+    labels.get().map(Answer::Labels)
 }
 
 fn dense_page_rank(context: StreamContext) -> Option<Answer> {
