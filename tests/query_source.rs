@@ -149,6 +149,12 @@ fn typed_rows_survive_a_table_and_a_write_is_whole_or_absent() {
         submit(3, 8).overwrite_parquet("files/orders/").await.unwrap();
         holds("'files/orders/'", 3, 8).await;
 
+        let columns = "id BIGINT, total DECIMAL(38, 0), at DATE, share DOUBLE, hash BYTEA";
+        let nested = "shipment STRUCT(column_1 DATE, column_2 REAL[]), tags MAP(VARCHAR, BYTEA)";
+        program.execute(&format!("CREATE TABLE shop.days ({columns}, {nested})"), ()).await.unwrap();
+        let refusal = submit(0, 1).append_table("shop.days").await.unwrap_err();
+        assert!(refusal.to_string().contains("would change in the column at"), "{refusal}");
+
         program.execute("CREATE TABLE shop.ids (id BIGINT)", ()).await.unwrap();
         let refusal = submit(660, 670).append_table("shop.ids").await.unwrap_err();
         assert!(refusal.to_string().contains("total"), "{refusal}");

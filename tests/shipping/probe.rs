@@ -102,7 +102,9 @@ fn count_lines(from: &Sources, gate: PathBuf) -> Dataset<(String, u64)> {
     from.lines("texts/")
         .repartition(12)
         .map_async(2, async move |line| {
+            // Workers have tokio's timers and sockets.
             tokio::time::sleep(Duration::from_millis(1)).await;
+            drop(tokio::net::UnixStream::pair());
             lines.increment();
             (line, u64::from(wait_at(gate.clone())))
         })

@@ -161,6 +161,16 @@ impl<'a> Cell<'a> {
         }
     }
 
+    /// A decimal would round the digits that it cannot hold.
+    #[inline]
+    fn visit_text<V: Visitor<'a>>(self, visitor: V) -> Read<V::Value> {
+        let text = self.text()?;
+        if type_name::<V::Value>() == "rust_decimal::decimal::Decimal" && !fits_rust_decimal(text) {
+            return Err(Mismatch::new(format_args!("{text:.80} has more digits than a Decimal holds")));
+        }
+        visitor.visit_borrowed_str(text).map_err(|error: Mismatch| Mismatch::new(format_args!("'{text:.60}': {error}")))
+    }
+
     /// Reads a column of JSON as a nested value.
     fn json<T>(
         self,
@@ -190,6 +200,15 @@ fn bind(columns: &[Column], fields: &'static [&'static str]) -> Vec<(usize, &'st
         exact.or_else(|| free.find(|field| letters(field) == letters(&column.name))).copied()
     };
     columns.iter().enumerate().filter_map(|(at, column)| Some((at, field_of(column)?))).collect()
+}
+
+/// It has a mantissa of 96 bits, and up to 28 decimal places.
+fn fits_rust_decimal(text: &str) -> bool {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let fraction = fraction.trim_end_matches('0');
+    let digits = whole.bytes().chain(fraction.bytes()).filter(u8::is_ascii_digit);
+    let mantissa = digits.fold(0_u128, |number, digit| number.saturating_mul(10).saturating_add((digit - b'0').into()));
+    fraction.len() <= 28 && mantissa < 1 << 96
 }
 
 fn parse<T: std::str::FromStr>(text: &str, wanted: &str) -> Read<T> {
@@ -239,7 +258,7 @@ impl<'de> Deserializer<'de> for Cell<'de> {
             Kind::F32 => visitor.visit_f32(f32::from_le_bytes(self.bytes()?)),
             Kind::F64 => visitor.visit_f64(f64::from_le_bytes(self.bytes()?)),
             Kind::Text | Kind::Decimal { .. } | Kind::Date | Kind::Timestamp | Kind::TimestampUtc => {
-                visitor.visit_borrowed_str(self.text()?)
+                self.visit_text(visitor)
             }
             Kind::Binary | Kind::List => self.deserialize_seq(visitor),
             Kind::Map => {
@@ -257,15 +276,28 @@ impl<'de> Deserializer<'de> for Cell<'de> {
     scalars!(deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64 deserialize_i128 deserialize_u8
         deserialize_u16 deserialize_u32 deserialize_u64 deserialize_u128
         => |cell, visitor| cell.visit_integer_text(visitor));
-    scalars!(deserialize_f32 => |cell, visitor| visitor.visit_f32(parse(cell.text()?, "a number")?));
     scalars!(deserialize_f64 => |cell, visitor| visitor.visit_f64(parse(cell.text()?, "a number")?));
     scalars!(deserialize_bool => |cell, visitor| visitor.visit_bool(parse(cell.text()?, "true or false")?));
     scalars!(deserialize_map => |cell, visitor| cell.json(|json| json.deserialize_map(visitor)));
 
     #[inline]
+    fn deserialize_f32<V: Visitor<'de>>(self, visitor: V) -> Read<V::Value> {
+        match self.kind()? {
+            kind if kind.is_text() => visitor.visit_f32(parse(self.text()?, "a number")?),
+            Kind::F64 => match f64::from_le_bytes(self.bytes()?) {
+                wide if wide.is_finite() && (wide as f32).is_infinite() => {
+                    Err(Mismatch::new(format_args!("{wide:e} is too large for an f32")))
+                }
+                wide => visitor.visit_f32(wide as f32),
+            },
+            _ => self.deserialize_any(visitor),
+        }
+    }
+
+    #[inline]
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Read<V::Value> {
         match self.kind()? {
-            kind if kind.is_text() => visitor.visit_borrowed_str(self.text()?),
+            kind if kind.is_text() => self.visit_text(visitor),
             Kind::Binary => self.deserialize_bytes(visitor),
             Kind::F32 => visitor.visit_string(f32::from_le_bytes(self.bytes()?).to_string()),
             Kind::F64 => visitor.visit_string(f64::from_le_bytes(self.bytes()?).to_string()),

@@ -68,7 +68,7 @@ fn the_columns_follow_from_the_type() {
         state: State::Paid,
         hash: [0, 255],
         gaps: vec![None, Some(1)],
-        tags: [(i128::MIN, vec!['é']), (0, vec![])].into(),
+        tags: [(1 - 10_i128.pow(38), vec!['é']), (0, vec![])].into(),
     };
     check(
         &[order(None), order(Some((NaiveDate::default(), 0.1))), order(None)],
@@ -99,6 +99,9 @@ fn what_a_table_would_change_is_refused_by_name() {
     assert!(refusal(write::<Option<Option<u8>>>(&[])).contains("Some(None)"));
     assert!(refusal(write(&[State::Other(1)])).contains("State::other has data"));
     assert!(refusal(write(&[DateTime::from_timestamp_nanos(1)])).contains("more than 6 decimal places"));
+    assert!(refusal(write(&["2016-12-31T23:59:60Z".parse::<DateTime<Utc>>().unwrap()])).contains("leap second"));
+    assert!(refusal(write(&[i128::MAX])).contains("too large for DECIMAL(38, 0)"));
+    assert!(refusal(read::<f32>(&write(&[1e300]).unwrap())).contains("too large for an f32"));
 }
 
 #[test]

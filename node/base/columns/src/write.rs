@@ -19,6 +19,9 @@ const MEASURE_ROWS: usize = 16;
 
 /// Tables keep microseconds.
 const TIMESTAMP_DIGITS: usize = 6;
+const DECIMAL_DIGITS: usize = 38;
+
+const TYPE_HINT: &str = "map them to a struct of numbers, strings, timestamps, decimals, options, lists and structs";
 
 type Written<T = ()> = Result<T, Mismatch>;
 
@@ -35,7 +38,7 @@ impl BlockWriter {
     /// A part of `T` has no SQL type.
     pub fn new<T: DeserializeOwned>() -> shoal_types::Result<Self> {
         let type_name = type_name::<T>();
-        let (block, is_one_column) = columns_of::<T>().map_err(|mismatch| refusal(type_name, &mismatch))?;
+        let (block, is_one_column) = columns_of::<T>().map_err(|mismatch| refusal(type_name, &mismatch, TYPE_HINT))?;
         Ok(Self { block, is_one_column, type_name })
     }
 
@@ -53,7 +56,7 @@ impl BlockWriter {
             true => (row,).serialize(&mut self.block),
             false => row.serialize(&mut self.block),
         }
-        .map_err(|mismatch| refusal(self.type_name, &mismatch))?;
+        .map_err(|mismatch| refusal(self.type_name, &mismatch, "nothing was written; convert the value in a map"))?;
         let rows = self.block.rows;
         let is_measured = rows < MEASURE_ROWS || rows.is_multiple_of(MEASURE_ROWS);
         if is_measured && (rows >= BLOCK_ROWS_MAX || self.block.bytes() >= BLOCK_BYTES_TARGET) {
@@ -72,9 +75,8 @@ impl BlockWriter {
     }
 }
 
-fn refusal(type_name: &str, mismatch: &Mismatch) -> Error {
-    let what = format!("rows of the type {type_name} cannot be stored: {mismatch}");
-    Error::invalid(what, "map them to a struct of numbers, strings, timestamps, decimals, options, lists and structs")
+fn refusal(type_name: &str, mismatch: &Mismatch, hint: &str) -> Error {
+    Error::invalid(format!("rows of the type {type_name} cannot be stored: {mismatch}"), hint)
 }
 
 impl Column {
@@ -102,18 +104,27 @@ impl Column {
     fn end_text(&mut self, start: usize) -> Written {
         self.require(self.kind.is_text(), "a string")?;
         self.push_end(self.values.len());
-        let digits = match self.kind {
-            Kind::Decimal { scale } => scale.into(),
-            Kind::Timestamp | Kind::TimestampUtc => TIMESTAMP_DIGITS,
-            _ => return Ok(()),
-        };
         let text = &self.values[start..];
-        let fraction = text.iter().skip_while(|byte| **byte != b'.').skip(1).take_while(|byte| byte.is_ascii_digit());
-        if fraction.skip(digits).any(|digit| *digit != b'0') {
-            let text = String::from_utf8_lossy(text);
-            return Err(Mismatch::new(format_args!("{text} has more than {digits} decimal places, so round it first")));
+        let refuse = |why: std::fmt::Arguments| Err(Mismatch::new(format_args!("{} {why}", text.escape_ascii())));
+        let (whole, fraction) = match self.kind {
+            Kind::Text | Kind::Date => return Ok(()),
+            _ => text.split_at(text.iter().position(|byte| *byte == b'.').unwrap_or(text.len())),
+        };
+        let places = match self.kind {
+            Kind::Decimal { scale }
+                if whole.strip_prefix(b"-").unwrap_or(whole).len() + usize::from(scale) > DECIMAL_DIGITS =>
+            {
+                return refuse(format_args!("is too large for DECIMAL({DECIMAL_DIGITS}, {scale})"));
+            }
+            Kind::Decimal { scale } => scale.into(),
+            _ if whole.get(16..19) == Some(b":60") => return refuse(format_args!("is a leap second")),
+            _ => TIMESTAMP_DIGITS,
+        };
+        match fraction.iter().skip(1).take_while(|byte| byte.is_ascii_digit()).skip(places).any(|digit| *digit != b'0')
+        {
+            true => refuse(format_args!("has more than {places} decimal places, so round it first")),
+            false => Ok(()),
         }
-        Ok(())
     }
 
     fn variant_with_data<T>(name: &str, variant: &str) -> Written<T> {

@@ -15,7 +15,8 @@ pub(crate) use self::round_trip::{CheckedEncoder, compare, read_back};
 use crate::task::signature_of;
 
 const FORMAT_HINT: &str = "values travel without the names of their fields, so serde's flatten, untagged, tag and \
-                           skip_serializing_if do not work, nor does serde_json::Value: send such a value as a String";
+                           skip_serializing_if do not work, nor does serde_json::Value: send such a value as a String; \
+                           rust_decimal needs its feature serde-str";
 
 /// Appends a value. Equal values give equal bytes.
 #[inline]

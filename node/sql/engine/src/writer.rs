@@ -102,6 +102,8 @@ pub(crate) struct FileLayout {
     pub returns_changes: bool,
     /// For each column of a table, the length up to which its texts get spaces.
     pub padded_lengths: Vec<Option<u32>>,
+    /// Whether a value that would change in its column fails the write.
+    pub is_exact: bool,
     pub tuning: FileTuning,
 }
 

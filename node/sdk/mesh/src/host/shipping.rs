@@ -7,7 +7,7 @@ mod staleness;
 mod tests;
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
@@ -84,8 +84,7 @@ fn pack_given(paths: &[impl AsRef<Path>], build_name: Option<&str>) -> Result<Ve
 }
 
 fn pack_file(mut file: File, path: &Path, functions: Option<u64>) -> Result<PackedExecutable> {
-    let mut content = Vec::new();
-    file.read_to_end(&mut content).map_err(|error| unreadable(path, &error))?;
+    let content = elf::read_around_debug_sections(&mut file).map_err(|error| unreadable(path, &error))?;
     let platform = platform_of(&content).ok_or_else(|| {
         let what = format!("'{}' is not an executable for a platform of shoal up", path.display());
         Error::invalid(what, "build it for 64-bit Linux or macOS, such as with --target x86_64-unknown-linux-gnu")

@@ -43,7 +43,7 @@ fn run(tasks: fn() -> Tasks) -> Result<(), Failure> {
     // The caller may be inside a runtime, where no other runtime can start.
     let server = std::thread::Builder::new().name("shoal-worker".into()).spawn(move || {
         let mut runtime = tokio::runtime::Builder::new_multi_thread();
-        runtime.worker_threads(cores().clamp(1, RUNTIME_THREADS_MAX)).enable_time();
+        runtime.worker_threads(cores().clamp(1, RUNTIME_THREADS_MAX)).enable_all();
         runtime.build()?.block_on(async { tokio::spawn(answer_calls(socket, tasks)).await? })
     })?;
     server.join().map_err(|_| "its main loop has panicked")?

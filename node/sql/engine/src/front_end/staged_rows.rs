@@ -100,6 +100,11 @@ impl ParsedQuery for StagedRows {
     }
 
     fn table_options(&self) -> TableOptions {
-        TableOptions { is_only_checked: self.tables.is_empty(), drops_keys: true, ..TableOptions::default() }
+        TableOptions {
+            is_only_checked: self.tables.is_empty(),
+            drops_keys: true,
+            is_exact: true,
+            ..TableOptions::default()
+        }
     }
 }

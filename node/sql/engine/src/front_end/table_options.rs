@@ -27,6 +27,8 @@ pub struct TableOptions {
     pub rules: BTreeMap<String, ColumnRules>,
     /// Whether the write is planned, so that it fails where it would, and then not made.
     pub is_only_checked: bool,
+    /// Whether a value that would change in its column fails the write.
+    pub is_exact: bool,
     /// Present for a DELETE, UPDATE or MERGE.
     pub change: Option<ChangeShape>,
 }

@@ -72,6 +72,7 @@ pub(super) async fn plan(request: &StatementRequest<'_>, copy: &CopyTo) -> Resul
         records_changes: false,
         returns_changes: false,
         padded_lengths: Vec::new(),
+        is_exact: false,
         tuning,
     };
     let write = WritePlan::new(

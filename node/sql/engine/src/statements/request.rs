@@ -205,6 +205,7 @@ impl<'a> StatementRequest<'a> {
             records_changes: false,
             returns_changes: false,
             padded_lengths: metadata.column_rules()?.iter().map(ColumnRules::padded_length).collect(),
+            is_exact: false,
             tuning: metadata.file_tuning()?,
         };
         let destination = WriteDestination::Table {

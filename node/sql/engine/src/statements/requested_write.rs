@@ -110,6 +110,7 @@ async fn plan_files(
         records_changes: false,
         returns_changes: false,
         padded_lengths: Vec::new(),
+        is_exact: false,
         tuning: Default::default(),
     };
     let write = WritePlan::new(files, WriteDestination::Folder(mode), write.is_gathered);
@@ -196,7 +197,7 @@ async fn plan_table(
     let deleted = rows_in(&transaction.removed);
     let mut rows = request.table_write(&metadata, ColumnMapping { sources, action: None }, transaction, deleted)?;
     rows.is_gathered = write.is_gathered;
-    rows.files.rows_max = write.file_rows_max;
+    (rows.files.rows_max, rows.files.is_exact) = (write.file_rows_max, options.is_exact);
     if let WriteDestination::Table { keeps_other_partitions, .. } = &mut rows.destination {
         *keeps_other_partitions = by_partition;
     }

@@ -34,6 +34,7 @@ use super::row_files::hash_rows;
 use super::text_views::{keep_views, with_views_of};
 use super::{FileLayout, FileNames, in_place};
 use crate::session::values::assign::conform;
+use crate::session::values::load::check_load;
 use crate::session::values::text_length::pad;
 
 /// A file is closed once it has this many bytes, unless its table says otherwise.
@@ -101,6 +102,11 @@ pub(super) async fn write_partition(
                 let sources: Vec<_> = (0..changed.num_columns()).map(Some).collect();
                 changes.write(&pad(conform(&changed, &sources, &changes.schema)?, &layout.padded_lengths)?).await?;
             }
+        }
+        for (field, at) in files.schema.fields().iter().zip(&layout.sources).filter(|_| layout.is_exact) {
+            at.iter()
+                .try_for_each(|at| check_load(rows.column(*at), field.data_type(), field.name()))
+                .map_err(external)?;
         }
         // Views would keep more memory than their rows take, so those that may be handed over are copied.
         let schema = if has_few { Arc::clone(&files.schema) } else { keep_views(layout, &files.schema, &rows) };

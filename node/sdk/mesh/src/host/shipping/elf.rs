@@ -1,5 +1,9 @@
 //! Reads what a 64-bit ELF executable needs of its machine, and removes its debug information.
 
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
+use std::ops::Range;
+
 use crate::host::executable::{elf_segments, integer};
 
 const PT_INTERP: usize = 3;
@@ -44,16 +48,40 @@ pub(super) fn parse_version(text: &str) -> Option<(u32, u32)> {
     Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
 }
 
+/// Reads a file, but leaves zeros in the place of its DWARF sections. They are most of a debug build.
+pub(super) fn read_around_debug_sections(file: &mut File) -> io::Result<Vec<u8>> {
+    let length = file.metadata()?.len() as usize;
+    let mut bytes = vec![0; length];
+    let mut load = |bytes: &mut [u8], range: Range<usize>| {
+        let part = bytes.get_mut(range.start..range.end.min(length)).unwrap_or_default();
+        file.seek(SeekFrom::Start(range.start.min(length) as u64)).and_then(|_| file.read_exact(part))
+    };
+    load(&mut bytes, 0..size_of::<SectionHeader>())?;
+    let mut skipped = Vec::new();
+    if bytes.starts_with(b"\x7fELF\x02") {
+        let table = integer(&bytes, E_SHOFF, 8).unwrap_or(length);
+        load(&mut bytes, table..table.saturating_add(size_of::<SectionHeader>() << 16))?;
+        let names = names_header(&bytes).and_then(range_of).unwrap_or_default();
+        load(&mut bytes, names)?;
+        let sections = section_headers(&bytes).unwrap_or_default().iter();
+        skipped.extend(sections.filter(|it| is_debug_section(&bytes, it) == Some(true)).filter_map(range_of));
+    }
+    skipped.sort_by_key(|range| range.start);
+    let mut start = 0;
+    for range in skipped.into_iter().chain(std::iter::once(length..length)) {
+        load(&mut bytes, start..range.start)?;
+        start = range.end;
+    }
+    Ok(bytes)
+}
+
 /// Copies the file without its DWARF sections. The symbols stay, so backtraces still name functions.
 ///
 /// Returns `None` if the file has no such sections, or is not understood.
 pub(super) fn without_debug_sections(file: &[u8]) -> Option<Vec<u8>> {
     let loaded_end = elf_segments(file)?.iter().map(|it| it.offset.saturating_add(it.bytes) as usize).max()?;
     let mut sections = section_headers(file)?.to_vec();
-    let names = content(file, sections.get(integer(file, E_SHSTRNDX, 2)?)?)?;
-    let is_debug = |header: &SectionHeader| {
-        integer(header, 0, 4).and_then(|name| string_at(names, name)).is_some_and(|name| name.starts_with(".debug_"))
-    };
+    let is_debug = |header: &SectionHeader| is_debug_section(file, header) == Some(true);
     if !sections.iter().any(is_debug) {
         return None;
     }
@@ -90,7 +118,20 @@ fn section_headers(file: &[u8]) -> Option<&[SectionHeader]> {
 }
 
 fn content<'a>(file: &'a [u8], header: &SectionHeader) -> Option<&'a [u8]> {
-    file.get(integer(header, SH_OFFSET, 8)?..)?.get(..integer(header, SH_SIZE, 8)?)
+    file.get(range_of(header)?)
+}
+
+fn range_of(header: &SectionHeader) -> Option<Range<usize>> {
+    let start = integer(header, SH_OFFSET, 8)?;
+    Some(start..start.checked_add(integer(header, SH_SIZE, 8)?)?)
+}
+
+fn names_header(file: &[u8]) -> Option<&SectionHeader> {
+    section_headers(file)?.get(integer(file, E_SHSTRNDX, 2)?)
+}
+
+fn is_debug_section(file: &[u8], header: &SectionHeader) -> Option<bool> {
+    Some(string_at(content(file, names_header(file)?)?, integer(header, 0, 4)?)?.starts_with(".debug_"))
 }
 
 fn string_at(bytes: &[u8], offset: usize) -> Option<&str> {
