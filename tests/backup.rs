@@ -114,6 +114,15 @@ fn a_backup_fills_a_new_mesh_with_objects_tables_streams_and_settings() {
 }
 
 #[test]
+fn a_source_that_is_restored_without_its_folder_waits_for_its_files() {
+    let (old, new) = (Mesh::of(1), Mesh::of(1));
+    let (first, second, folder) = (&old.peers[0], &new.peers[0], old.path("saved"));
+    csv(first, "CREATE SOURCE shop.log (n INT) WITH (connector = 'files', path = 'shop/in/')");
+    first.ok(&["backup", &folder]);
+    assert_eq!(second.json(&["restore", &folder, "--only", "shop/log", "--json"])["paused"][0], "shop/log");
+}
+
+#[test]
 fn a_backup_copies_only_what_is_new_and_tells_its_damage() {
     let mesh = Mesh::of(1);
     let (peer, folder) = (&mesh.peers[0], mesh.path("saved"));

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import configparser
 import contextlib
 import glob
 import importlib
 import logging
 import os
+import shutil
 import sqlite3
 import tempfile
 import time
@@ -251,6 +253,10 @@ def test_scratch_files_and_those_of_a_failed_call_are_not_saved(workers: shoal.M
         lambda: list(Path().rglob("a[[]1].csv")),
         lambda: list(Path().iterdir()),
         lambda: os.listdir(),
+        lambda: os.access("data/a[1].csv", os.R_OK),
+        lambda: configparser.ConfigParser().read("data/a[1].csv"),
+        lambda: Path("data/a[1].csv").unlink(missing_ok=True),
+        lambda: shutil.rmtree("data", ignore_errors=True),
         lambda: [names for _, _, names in os.walk("data")],
         lambda: os.path.exists("data/a[1].csv"),
         lambda: os.path.isdir(os.path.abspath("data")),
@@ -282,3 +288,31 @@ def test_a_call_may_make_what_it_has_missed_but_loses_no_update_of_an_earlier_ru
     for function in (cached, create):
         with pytest.raises(shoal.Error, match="without seeing"):
             workers.submit(function, "two").result()
+    with pytest.raises(shoal.Error, match="without seeing"):
+        workers.submit(create, "one").result()
+
+
+def test_a_header_is_not_repeated_and_a_deleted_file_starts_anew(workers: shoal.Mesh) -> None:
+    def append(name: str, text: str) -> None:
+        header = "" if os.path.exists(name) else "n\n"
+        with open(name, "a") as file:
+            file.write(header + text)
+
+    def rebuild(text: str) -> None:
+        Path("single").unlink(missing_ok=True)
+        shutil.rmtree("out", ignore_errors=True)
+        os.mkdir("out")
+        append("single", text)
+        append("out/part", text)
+
+    workers.submit(append, "rows", "1").result()
+    with pytest.raises(shoal.Error, match="without seeing"):
+        workers.submit(append, "rows", "2").result()
+    for text in "12":
+        workers.submit(rebuild, text).result()
+    assert files() == {"rows": "n\n1", "single": "n\n2", "out/part": "n\n2"}
+
+
+def test_work_has_the_time_zone_of_its_program(workers: shoal.Mesh, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("TZ", "JST-9")
+    assert workers.submit(lambda: time.localtime(0).tm_hour).result() == 9

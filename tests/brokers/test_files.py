@@ -180,6 +180,17 @@ def test_a_rotated_log_and_its_successor_give_each_line_once(mesh: Streams) -> N
     assert mesh.rows("FROM '@/t.errors'") == []
 
 
+def test_a_log_that_is_compressed_one_rotation_later_is_read_once(mesh: Streams) -> None:
+    put_file(mesh, "app.log.1", lines(0, 1))
+    mesh.create("SOURCE", "@/t", f"(n BIGINT) {FILES}")
+    mesh.holds("@/t", range(2))
+    put_file(mesh, "app.log.2.gz", gzip.compress(lines(0, 1)))
+    put_file(mesh, "other.log", lines(2))
+    mesh.holds("@/t", range(3))
+    put_file(mesh, "app.log.1", lines(3))
+    mesh.holds("@/t", range(4))
+
+
 def test_a_log_and_its_copies_give_each_line_once_while_they_exist_together(mesh: Streams) -> None:
     put_file(mesh, "app.log", lines(0, 1))
     put_file(mesh, "app.log.gz", gzip.compress(lines(0, 1)))

@@ -189,6 +189,7 @@ fn the_files_of_a_printing_job_are_saved_and_others_fail_their_job() {
         }
 
         site.file("list", "a\n");
+        assert!(site.fails(&["--each", "list", "echo {} li*"]).1.contains("matches your list"));
         for command in ["echo {} >>log", "printf 'SQLite format 3\\0{}' >d$(echo b)"] {
             site.run(&["--each", "list", command]);
             assert!(site.fails(&["--each", "list", command]).1.contains("what an earlier run had written"));

@@ -43,7 +43,9 @@ def parse_variables(env: Variables | None) -> dict[str, str | None]:
 def environment_for(session: Session, *, is_reused: bool = False) -> Environment:
     """Work without a mesh inherits all variables, unless its results are reused: they would depend on each."""
     own = {name: value for name, value in os.environ.items() if name not in _OF_WORKER}
-    named = {name: own.get(name) if value is None else value for name, value in session._python.variables.items()}
+    # The C library reads TZ, where no guard sees it.
+    variables = {"TZ": None} | session._python.variables
+    named = {name: own.get(name) if value is None else value for name, value in variables.items()}
     values = {name: value for name, value in named.items() if value is not None}
     if not session._is_mesh and not is_reused:
         return {"values": own | values, "others": []}

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from .._error import Error
 from .._worker.left_files import LeftFile, name_some
-from .._worker.open_files import Mode
+from .._worker.open_files import PATTERN_MODES, Mode
 
 #: A saved file has these nanoseconds within the millisecond of its modification time, until somebody changes it.
 _MARK_NS = 271_800
@@ -40,31 +40,34 @@ class Destination(NamedTuple):
 
     def save(self, function: str, files: list[LeftFile]) -> None:
         """Saves the files, or none if one would replace a file of the user. Later work wins a name."""
-        for pattern in (name for name, _, _, mode in files if mode == "missed"):
-            self._refuse_match(function, pattern)
-        files = [file for file in files if file[3] != "missed"]
+        patterns = [(name, mode) for name, _, _, mode in files if mode in PATTERN_MODES]
+        files = [file for file in files if file[3] not in PATTERN_MODES]
+        for pattern, mode in patterns:
+            self._refuse_match(function, pattern, {name for name, *_ in files} if mode == "removed" else None)
         with _lock:
             try:
                 paths = [self._path_of(name) for name, *_ in files]
                 if taken := [file[0] for path, file in zip(paths, files) if _would_replace_own(path, file)]:
                     what = f"'{function}' wrote files that would replace yours: {name_some(taken)}"
-                    raise Error(what, "move or delete yours, or have it write other names")
+                    raise Error(what, "a call cannot read your files: pass it the data, and have it write other names")
                 if lost := [file[0] for path, file in zip(paths, files) if _may_lose_update(path, file)]:
                     what = f"'{function}' wrote {name_some(lost)} without seeing what another call had written there"
-                    raise Error(what, "give each call its own file, or return the data; to replace it, delete it first")
+                    hint = "give each call its own file, or return the data; to replace it, delete it before you submit"
+                    raise Error(what, hint)
                 for path, file in zip(paths, files):
                     self._write(path, file)
             except OSError as error:
                 raise Error(f"cannot save the files that '{function}' wrote: {error}") from None
 
-    def _refuse_match(self, function: str, pattern: str) -> None:
-        """The local call would have found what the pattern matches here."""
-        if self.folder is not None:
-            for path in glob.iglob(os.path.join(glob.escape(self.folder), pattern), recursive=True):
+    def _refuse_match(self, function: str, pattern: str, replaced: set[str] | None) -> None:
+        """The local call would have found what the pattern matches here. ``replaced`` is for a deletion."""
+        if self.folder is None:
+            return
+        for name in glob.iglob(pattern, root_dir=self.folder, recursive=True):
+            if replaced is None or (name not in replaced and not os.path.isdir(os.path.join(self.folder, name))):
                 raise Error(
-                    f"'{function}' looked for {pattern} in its own empty folder, and so did not find your "
-                    f"{os.path.relpath(path, self.folder)}",
-                    "search in your program and pass it what it needs, or use a path that the peers share",
+                    f"'{function}' looked for {pattern} in its own empty folder, and so did not find your {name}",
+                    "search and delete in your program and pass it what it needs, or use a path that the peers share",
                 )
 
     def _path_of(self, name: str) -> Path:
@@ -120,7 +123,8 @@ def _would_replace_own(path: Path, file: LeftFile) -> bool:
 
 def _may_lose_update(path: Path, file: LeftFile) -> bool:
     _, content, _, mode = file
-    return (mode == "update" or (mode == "create" and path in _writers)) and path.exists() and _differs(path, content)
+    may_update = mode == "update" or (mode == "create" and path in _writers)
+    return path.exists() and (mode == "first" or (may_update and _differs(path, content)))
 
 
 def _differs(path: Path, content: bytes) -> bool:

@@ -7,8 +7,9 @@ import os
 import stat
 from collections.abc import Iterator
 from contextlib import suppress
+from fnmatch import fnmatchcase
 
-from .open_files import Mode, OpenFiles
+from .open_files import PATTERN_MODES, Mode, OpenFiles
 from .refusal import Refusal
 from .searches import Searches
 
@@ -44,8 +45,13 @@ class LeftFiles:
 
     def collect(self, bytes_max: int) -> list[LeftFile]:
         """Reads the new files. Raises a refusal if they are too large, or lie in the home folder."""
-        missed = self._searches.take_missed()
-        if not missed and self._open.is_idle() and _is_untouched(self._folder) and _is_untouched(self._home):
+        missed, removed = self._searches.take()
+        if (
+            not (missed or removed)
+            and self._open.is_idle()
+            and _is_untouched(self._folder)
+            and _is_untouched(self._home)
+        ):
             return []
         if beside := self._take_from_home():
             what = f"files in the home folder of a peer's process would be deleted: {name_some(beside)}"
@@ -59,17 +65,20 @@ class LeftFiles:
             names = name_some(list(map(self._name_of, largest)))
             limit = f"{FILES_MAX:,} files or {bytes_max >> 20} MiB"
             raise Refusal(f"the files that the work wrote exceed {limit}: {names}", _ELSEWHERE)
-        files = [self._read(path, status, missed) for path, status in sorted(changed.items())]
+        unread = (path for path, mode in self._open.modes.items() if mode == "update")
+        missed |= {glob.escape(self._name_of(path)) for path in unread if path.startswith(self._folder + os.sep)}
+        files = [self._read(path, status, missed, removed) for path, status in sorted(changed.items())]
         files += [(name, added, False, mode) for name, mode, added in self._open.take_new_text()]
         # The work has made what it did not find, as in "if not exists(folder): mkdir(folder)".
         files += [(its, b"", False, "missed") for its in sorted(missed) if not self._has_made(its)]
+        files += [(its, b"", False, "removed") for its in sorted(removed)]
         self._known = {path: _stamp_of(its) for path, its in found.items()}
         self._open.modes.clear()
         return files
 
     def refuse_any(self) -> None:
         """For work whose answer has no room for files."""
-        if files := [its for its in self.collect(TASK_BYTES_MAX) if its[3] != "missed"]:
+        if files := [its for its in self.collect(TASK_BYTES_MAX) if its[3] not in PATTERN_MODES]:
             what = f"save stores only rows, so these files would be deleted: {name_some([its[0] for its in files])}"
             raise Refusal(what, _ELSEWHERE)
 
@@ -85,18 +94,24 @@ class LeftFiles:
         if has_failed:
             self._take_from_home()
             self._open.follow_unclosed()
-        self._searches.take_missed()
+        self._searches.take()
         self._known.clear()
         self._open.modes.clear()
 
-    def _read(self, path: str, status: os.stat_result, missed: set[str]) -> LeftFile:
+    def _read(self, path: str, status: os.stat_result, missed: set[str], removed: set[str]) -> LeftFile:
         mode = self._open.modes.get(path, "replace" if path in self._known else "create")
         with open(path, "rb") as file:
             file.seek(self._known.get(path, (0, 0))[0] if mode == "append" else 0)
             name, content = self._name_of(path), file.read()
         is_database = any(content.startswith(header, at) for header, at in _DATABASE_HEADERS)
-        if path not in self._known and mode != "append" and (is_database or glob.escape(name) in missed):
-            mode = "update"
+        if path not in self._known:
+            was_missed = glob.escape(name) in missed
+            if any(fnmatchcase(name, pattern) for pattern in removed):
+                mode = "replace"
+            elif is_database or (was_missed and mode == "append"):
+                mode = "first"
+            elif was_missed:
+                mode = "update"
         return name, content, bool(status.st_mode & stat.S_IXUSR), mode
 
     def _has_made(self, pattern: str) -> bool:

@@ -14,8 +14,10 @@ from .imports import IMPORT_FOLDER_PREFIX
 
 #: ``continue`` replaces the file of an earlier run, and appends to that of this run.
 #: ``create`` is for a file that the work would perhaps have updated, had it been there, and ``update`` for one that
-#: it has looked for. ``missed`` is no file, but a glob pattern that matched nothing.
-Mode = Literal["replace", "append", "continue", "create", "update", "missed"]
+#: it has looked for. ``first`` is for one that it has begun, such as a database or a table with its header.
+#: ``missed`` is no file, but a glob pattern that matched nothing. ``removed`` is one for files that it meant to delete.
+Mode = Literal["replace", "append", "continue", "create", "update", "first", "missed", "removed"]
+PATTERN_MODES = ("missed", "removed")
 
 
 class OpenFiles:
@@ -53,7 +55,7 @@ class OpenFiles:
         return "open"
 
     def is_idle(self) -> bool:
-        return not self._opened and not self._followed
+        return not self._opened and not self._followed and not self.modes
 
     def follow_unclosed(self) -> None:
         """Flushes the new files that are still open, and follows those of text from now on."""

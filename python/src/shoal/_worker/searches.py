@@ -6,7 +6,9 @@ import functools
 import glob
 import os
 import pathlib
+import shutil
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from typing import Any
 
 from .module_table import is_called_by_own_code
@@ -15,6 +17,7 @@ from .module_table import is_called_by_own_code
 _SEARCHERS = ("os", "glob", "pathlib", "pathlib._local", "pathlib._abc", "genericpath", __name__)
 #: More patterns of one call are not noted.
 PATTERNS_MAX = 10_000
+_lexists = os.path.lexists
 
 
 class Searches:
@@ -24,7 +27,10 @@ class Searches:
         self._folder = folder
         #: The glob patterns that matched nothing, relative to the working directory.
         self._missed: set[str] = set()
+        #: Those of files that were to be deleted.
+        self._removed: set[str] = set()
         for owner, names in (
+            (os, ("access",)),
             (os.path, ("exists", "lexists", "isfile", "isdir")),
             (pathlib.Path, ("exists", "is_file", "is_dir")),
         ):
@@ -36,23 +42,37 @@ class Searches:
         self._watch(glob, "iglob", _pattern, is_lazy=True)
         self._watch(pathlib.Path, "glob", _below, is_lazy=True)
         self._watch(pathlib.Path, "rglob", lambda path, pattern, **_: _below(path, f"**/{pattern}"), is_lazy=True)
+        self._watch_removal(os, "remove", _literal)
+        self._watch_removal(os, "unlink", _literal)
+        self._watch_removal(shutil, "rmtree", lambda path, *_, **__: _below(path, "**"))
 
-    def take_missed(self) -> set[str]:
-        missed, self._missed = self._missed, set()
-        return missed
+    def take(self) -> tuple[set[str], set[str]]:
+        """Returns the patterns of the searches and of the deletions that found nothing."""
+        taken, self._missed, self._removed = (self._missed, self._removed), set(), set()
+        return taken
+
+    def _note(self, patterns: set[str], pattern_of: Callable[[], str]) -> None:
+        if len(patterns) < PATTERNS_MAX and is_called_by_own_code(_SEARCHERS):
+            # It may be a file descriptor, or the working directory may be gone.
+            with suppress(TypeError, OSError):
+                if (pattern := os.path.abspath(pattern_of())).startswith(self._folder + os.sep):
+                    patterns.add(pattern[len(self._folder) + 1 :])
+
+    def _watch_removal(self, owner: Any, name: str, pattern_of: Callable[..., str]) -> None:
+        remove = getattr(owner, name)
+
+        def watched(path: Any, *args: Any, **kwargs: Any) -> Any:
+            if not _lexists(path):
+                self._note(self._removed, lambda: pattern_of(path))
+            return remove(path, *args, **kwargs)
+
+        _replace(owner, name, watched)
 
     def _watch(self, owner: Any, name: str, pattern_of: Callable[..., str], *, is_lazy: bool = False) -> None:
         search = getattr(owner, name)
 
         def note(args: Any, kwargs: Any) -> None:
-            if len(self._missed) < PATTERNS_MAX and is_called_by_own_code(_SEARCHERS):
-                try:
-                    pattern = os.path.abspath(pattern_of(*args, **kwargs))
-                except (TypeError, OSError):
-                    # A file descriptor, or the working directory is gone.
-                    return
-                if pattern.startswith(self._folder + os.sep):
-                    self._missed.add(pattern[len(self._folder) + 1 :])
+            self._note(self._missed, lambda: pattern_of(*args, **kwargs))
 
         def follow(found: Iterable[Any], args: Any, kwargs: Any) -> Iterator[Any]:
             is_empty = True
@@ -63,7 +83,6 @@ class Searches:
             if is_empty:
                 note(args, kwargs)
 
-        @functools.wraps(search)
         def watched(*args: Any, **kwargs: Any) -> Any:
             found = search(*args, **kwargs)
             if is_lazy:
@@ -72,14 +91,21 @@ class Searches:
                 note(args, kwargs)
             return found
 
-        # Pickle finds it under this name.
-        watched.__module__ = getattr(owner, "__module__", owner.__name__)
-        setattr(owner, name, watched)
-        if search in os.supports_fd:
-            os.supports_fd.add(watched)
+        _replace(owner, name, watched)
 
 
-def _literal(path: Any, **_: Any) -> str:
+def _replace(owner: Any, name: str, watched: Any) -> None:
+    original = getattr(owner, name)
+    functools.update_wrapper(watched, original)
+    # Pickle finds it under this name.
+    watched.__module__ = getattr(owner, "__module__", owner.__name__)
+    setattr(owner, name, watched)
+    for supporters in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks, os.supports_effective_ids):
+        if original in supporters:
+            supporters.add(watched)
+
+
+def _literal(path: Any, *_: Any, **__: Any) -> str:
     return glob.escape(os.fsdecode(path))
 
 

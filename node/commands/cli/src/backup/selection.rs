@@ -211,7 +211,9 @@ impl Selection {
             let hint = format!("restore all into another mesh, or create it anew: {}", live.definition.statement);
             return Err(Failure::request(what, hint));
         }
-        if is_outside && !self.starts_connectors {
+        // A source forgets the files that it misses, and would read them again when they are restored.
+        let lacks_files = RestoredStream::folder_in_mesh(&live.definition).is_some_and(|it| !self.includes(&it));
+        if (is_outside || lacks_files) && !self.starts_connectors {
             plan.paused.push(name.into());
             RestoredStream::pause(live)?;
         } else if !self.with_secrets && self.has_valid_owner(live) {

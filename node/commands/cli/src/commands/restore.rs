@@ -263,7 +263,10 @@ fn say_what_is_left(report: &RestoreReport) {
         say(format!("not restored, since it would send rows again: {statement}"));
     }
     if !report.paused.is_empty() {
-        say(format!("paused, since the old mesh may still read the same: {}", report.paused.join(", ")));
+        say(format!(
+            "paused, because their input is not part of this restore, and the old mesh may still read it: {}",
+            report.paused.join(", ")
+        ));
         let from = RestoredStream::PAUSING_KEY;
         say(format!("hint: start them with: shoal key new feeds && shoal key adopt feeds --from {from}"));
         say(

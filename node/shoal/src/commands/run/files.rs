@@ -68,6 +68,16 @@ pub(super) fn going_along(commands: &[&str], given: &[PathBuf]) -> Result<Vec<Lo
         }
         add(&mut files, name, path)?;
     }
+    for pattern in commands.iter().flat_map(|command| patterns(command)) {
+        let options = glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
+        let mut matches = glob::glob_with(&pattern, options).into_iter().flatten().flatten();
+        if let Some(path) = matches.find(|path| path.is_file() && !files.contains_key(&*path.to_string_lossy())) {
+            let what =
+                format!("the command's pattern {pattern} matches your {}, which is not uploaded", path.display());
+            let hint = "add the files or their folder with --file, or run the command in another folder";
+            return Err(Failure::request(what, hint));
+        }
+    }
     let local = |(name, path): (String, PathBuf)| {
         let is_script = named.contains(name.as_str()) && has_shebang(&path);
         LocalFile::new(name, path).map(|file| LocalFile { is_executable: file.is_executable || is_script, ..file })
@@ -148,6 +158,22 @@ fn words(command: &str) -> impl Iterator<Item = &str> {
     command.split(is_between_words).map(|word| word.trim_start_matches("./")).filter(|word| ProgramFile::fits(word))
 }
 
+/// The words that the shell would expand to files below the working directory.
+fn patterns(command: &str) -> Vec<String> {
+    let (mut unquoted, mut quote, mut letters) = (String::new(), None, command.chars());
+    while let Some(letter) = letters.next() {
+        match (quote, letter) {
+            (None | Some('"'), '\\') => unquoted.extend(letters.next().map(|_| '_')),
+            (None, '"' | '\'') => quote = Some(letter),
+            (Some(open), _) => quote = Some(open).filter(|open| *open != letter),
+            (None, _) => unquoted.push(letter),
+        }
+    }
+    // A lone sign is more often an operator, a parameter or a default case.
+    let is_pattern = |word: &&str| word.contains(['*', '?']) && word.contains(char::is_alphanumeric);
+    words(&unquoted).filter(is_pattern).map(str::to_owned).collect()
+}
+
 fn is_between_words(c: char) -> bool {
     c.is_whitespace() || "'\"`;|&()<>=:,$".contains(c)
 }
@@ -182,6 +208,7 @@ mod tests {
             ["java", "-cp", "app.jar", "more.jar", "Main", "f.sh"]
         );
         assert_eq!(found("/usr/bin/env ../a"), [""; 0]);
+        assert_eq!(patterns(r#"grep 'a*' "b\"*" c\* ./data/*.csv; echo $((2 * $?))"#), ["data/*.csv"]);
         assert!(quoted_names(r#"python3 "./it's mine.py""#).any(|name| name == "it's mine.py"));
     }
 

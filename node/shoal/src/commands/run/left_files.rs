@@ -67,7 +67,9 @@ impl LeftFiles {
             match inspect(&path, &staged).map_err(failed)? {
                 Target::Saved if redirects(command, ">>", &path) || is_database(&staged).map_err(failed)? => {
                     return Err(Failure::request(
-                        format!("a program wrote its own '{path}', which could lose what an earlier run had written there"),
+                        format!(
+                            "a program wrote its own '{path}', which could lose what an earlier run had written there"
+                        ),
                         "no file was saved; move or delete that file, or write another name",
                     ));
                 }

@@ -39,6 +39,7 @@ pub(super) fn choose(
         match inheritance {
             Inheritance::AllButPython if PYTHON_NAMES.contains(&name.as_str()) => {}
             Inheritance::All | Inheritance::AllButPython => _ = variables.insert(name, Some(value)),
+            Inheritance::None if name == "TZ" => _ = variables.insert(name, Some(value)),
             Inheritance::None if commands.iter().any(|command| expands(command, &name)) => {
                 _ = variables.insert(name, None)
             }

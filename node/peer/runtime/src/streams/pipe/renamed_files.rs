@@ -123,10 +123,17 @@ impl Pipe {
 }
 
 /// The names that a copy's original may have: its own name up to a separator, with or without a later extension.
+///
+/// With logrotate's `delaycompress`, `app.log.2.gz` is also a copy of `app.log.1`.
 fn original_names(copy: &str) -> impl Iterator<Item = String> {
-    copy.rmatch_indices(['.', '-', '_']).flat_map(|(at, _)| {
+    let uncompressed = || {
+        let (stem, number) = copy.rsplit_once('.')?.0.rsplit_once('.')?;
+        Some(format!("{stem}.{}", number.parse::<u32>().ok()?.checked_sub(1)?))
+    };
+    let shortened = copy.rmatch_indices(['.', '-', '_']).flat_map(|(at, _)| {
         let (stem, rest) = (&copy[..at], &copy[at + 1..]);
         let extensions = rest.split('.').skip(1).map(move |extension| format!("{stem}.{extension}"));
         [stem.to_owned()].into_iter().chain(extensions)
-    })
+    });
+    shortened.chain(uncompressed())
 }
