@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use bytes::Bytes;
 use futures::lock::Mutex;
-use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryStreamExt, stream};
 use shoal_cluster::common::ServiceFuture;
 use shoal_cluster::common::client_load::ClientRequest;
@@ -95,7 +94,8 @@ impl Jobs {
         let engines = self.capabilities.peers_with(&Capability::engine());
         let asked = engines.iter().map(|(peer, it)| self.capabilities.runs_programs(*peer, it.incarnation));
         let refuses = |runs: Result<bool>| std::future::ready(runs == Ok(false));
-        if engines.is_empty() || !FuturesUnordered::from_iter(asked).all(refuses).await {
+        if engines.is_empty() || !stream::iter(Vec::from_iter(asked)).buffer_unordered(engines.len()).all(refuses).await
+        {
             return Ok(());
         }
         // Such peers refuse it without looking for its chunks.
