@@ -58,7 +58,7 @@ fn gzip(text: &str) -> Vec<u8> {
 #[tokio::test]
 async fn each_kind_of_bad_record_is_diverted_once() -> Result<()> {
     let mesh = peer(Tasks::new().pipeline(IDS, ids)).start().await?;
-    let cases: [(&str, &[u8], &[Option<u64>]); 5] = [
+    let cases: [(_, &[u8], &[_]); 5] = [
         ("in/a.csv", b"id,note\n1,\"a\nb\"\nx,c\n3,d,e\n2,f\n", &[Some(4), Some(5)]),
         ("in/b.csv", b"\xef\xbb\xbfid,note\n1,a\n3,\xff\n2,b", &[Some(3)]),
         ("in/a.json", b"{\"id\":1}\n{\"id\":\n{\"id\":\"x\"}\noops\n{\"id\":2}\n{\"id\"", &[2, 3, 4, 6].map(Some)),
