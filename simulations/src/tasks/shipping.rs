@@ -74,6 +74,7 @@ impl ShippingPeer {
 
 impl ShipmentHost for ShippingPeer {
     fn prepare(&self, shipment: Arc<Shipment>, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<()>> {
+        assert!(shipment.chunks().next().is_some(), "a host is asked about code that is not stored");
         self.preparations.fetch_add(1, Relaxed);
         let role = self.role;
         let clock = self.clock.clone();

@@ -113,7 +113,7 @@ impl Services {
             Request::Usage => Ok(Response::Usage(self.usage())),
             // Boxed, since it calls other peers and would enlarge every answer's future.
             Request::Links => Ok(Response::Links(self.measure_links().boxed().await)),
-            Request::RunsPrograms => Ok(Response::Runs(self.ports.compute.runs_programs())),
+            Request::RunsPrograms => Ok(Response::Runs(self.jobs.runner.runs_programs())),
             Request::Fitness(needs) => Ok(Response::Fitness(self.jobs.runner.fitness_here(*needs).await)),
             Request::AnswersForget => {
                 self.kept_answers.forget();

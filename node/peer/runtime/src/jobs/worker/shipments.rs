@@ -57,6 +57,11 @@ impl TaskRunner {
         self.hosted_shipments.host.get_or_init(|| host);
     }
 
+    /// Answers [`shoal_messages::Request::RunsPrograms`]. A peer that denies it refuses every shipment unseen.
+    pub(crate) fn runs_programs(&self) -> bool {
+        self.node.ports.compute.runs_programs() || self.hosted_shipments.host.get().is_some()
+    }
+
     /// Answers [`shoal_messages::Request::ShipmentFitness`].
     pub(crate) async fn shipment_fitness_here(self: &Arc<Self>, shipment: &Arc<Shipment>) -> Fitness {
         let Some(host) = self.hosted_shipments.host.get() else {
