@@ -48,6 +48,9 @@ def look():
     with decimal.localcontext():
         module = load(write, "measures", text)
     module.SEEN.append(0)
+    # A listing is refused if the program's folder has files.
+    os.mkdir("empty")
+    monkeypatch.chdir("empty")
     assert set(in_turn(workers, module.look, times=6)) == {("text/knots", "km", "0.33333", 2)}
     assert set(in_turn(workers, lambda: decimal.getcontext().prec)) == {28}
 

@@ -88,6 +88,7 @@ def test_a_sentinel_is_one_object_in_a_function_and_its_arguments(workers: shoal
     assert workers.submit(lambda ask, value: (ask(), value is MISSING), is_missing, MISSING).result() == (True, True)
 
 
+@pytest.mark.usefixtures("folder")
 def test_no_call_sees_the_environment_and_the_files_of_another(workers: shoal.Mesh) -> None:
     def litter() -> tuple[Any, ...]:
         seen = os.environ.get("MODE"), "PATH" in os.environ, tuple(os.listdir()), decimal.getcontext().prec
