@@ -54,6 +54,25 @@ def test_on_a_mesh_a_variable_is_named_or_refused(workers: shoal.Mesh, peers: Lo
     assert WAYS[way](shoal.connect(peers.gateways[0], python=sys.executable, env={"TAX_RATE": "7"})) == "7"
 
 
+@pytest.mark.parametrize("read", [rate, rate_or_default])
+def test_stored_code_may_not_take_the_default_of_a_variable_of_its_program(workers: shoal.Mesh, read: Any) -> None:
+    class Till:
+        def rate(self) -> str:
+            return read()
+
+        def other(self) -> str:
+            return os.getenv("SET_NOWHERE", "default")
+
+    refusal = "(?s)reads the environment variable TAX_RATE.*--pass-env TAX_RATE"
+    till = workers.named_actor(Till, f"environment/{read.__name__}")
+    with pytest.raises(shoal.Error, match=refusal):
+        till.rate().result()
+    assert till.other().result() == "default"
+    workers.register(read, "rate")
+    with pytest.raises(shoal.Error, match=refusal):
+        workers.sql("SELECT rate()").rows()
+
+
 def test_no_value_travels_unasked(workers: shoal.Mesh) -> None:
     assert "19" not in workers.submit(lambda: list(os.environ.values())).result()
     assert workers.submit(os.path.expandvars, "$TAX_RATE").result() == "$TAX_RATE"

@@ -6,12 +6,14 @@ import configparser
 import contextlib
 import glob
 import importlib
+import io
 import logging
 import os
 import shutil
 import sqlite3
 import tempfile
 import time
+import zipapp
 from pathlib import Path
 from typing import Any
 
@@ -37,6 +39,19 @@ def save(name: str, text: str = "weights") -> Any:
 
 def files() -> dict[str, str]:
     return {str(path): path.read_text() for path in Path().rglob("*") if not path.is_dir()}
+
+
+def call_if_present(function: Any, *args: Any) -> Any:
+    with contextlib.suppress(FileNotFoundError):
+        return function(*args)
+
+
+def zipapp_source_exists(name: str) -> bool:
+    """The search is that of a library."""
+    with contextlib.suppress(zipapp.ZipAppError):
+        zipapp.create_archive(name, io.BytesIO(), main="a:b")
+        return True
+    return False
 
 
 def fill(array: Any) -> None:
@@ -253,6 +268,12 @@ def test_scratch_files_and_those_of_a_failed_call_are_not_saved(workers: shoal.M
         lambda: list(Path().rglob("a[[]1].csv")),
         lambda: list(Path().iterdir()),
         lambda: os.listdir(),
+        lambda: list(os.scandir()),
+        lambda: call_if_present(os.listdir, "data"),
+        lambda: call_if_present(os.path.getsize, "data/a[1].csv"),
+        lambda: call_if_present(Path("data/a[1].csv").stat),
+        lambda: list(filter(os.path.exists, ["data"])),
+        lambda: zipapp_source_exists("data"),
         lambda: os.access("data/a[1].csv", os.R_OK),
         lambda: configparser.ConfigParser().read("data/a[1].csv"),
         lambda: Path("data/a[1].csv").unlink(missing_ok=True),
@@ -268,6 +289,40 @@ def test_a_search_that_would_find_a_file_of_the_program_is_refused(workers: shoa
     save("data/a[1].csv")
     with pytest.raises(shoal.Error, match="did not find your data"):
         workers.submit(search).result()
+
+
+def test_a_listing_of_a_folder_that_the_call_writes_to_lacks_no_file(workers: shoal.Mesh) -> None:
+    def add(name: str) -> list[str]:
+        save(f"out/{name}")
+        return os.listdir("out")
+
+    for _ in range(2):
+        assert workers.submit(add, "a").result() == ["a"]
+    with pytest.raises(shoal.Error, match="did not find your out/a"):
+        workers.submit(add, "b").result()
+
+
+def test_a_search_in_saved_work_is_refused_if_the_program_has_a_match(workers: shoal.Mesh) -> None:
+    search = lambda _: {"found": os.path.exists("data/rates.csv")}  # noqa: E731
+    save("other")
+    workers.map(search, [{"n": 1}]).save("lost-writes/searched")
+    save("data/rates.csv")
+    with pytest.raises(shoal.Error, match="did not find your data"):
+        workers.map(search, [{"n": 1}]).save("lost-writes/refused")
+
+
+@pytest.mark.parametrize(
+    "size_of", [lambda file: file.tell(), lambda file: os.path.getsize(file.name), lambda file: os.stat(file.name)[6]]
+)
+def test_a_header_that_depends_on_the_size_of_a_file_is_not_repeated(workers: shoal.Mesh, size_of: Any) -> None:
+    def append(text: str) -> None:
+        with open("rows", "a") as file:
+            file.write(text if size_of(file) else f"n\n{text}")
+
+    workers.submit(append, "1").result()
+    with pytest.raises(shoal.Error, match="without seeing"):
+        workers.submit(append, "2").result()
+    assert files() == {"rows": "n\n1"}
 
 
 def test_a_call_may_make_what_it_has_missed_but_loses_no_update_of_an_earlier_run(workers: shoal.Mesh) -> None:

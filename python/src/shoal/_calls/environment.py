@@ -50,3 +50,8 @@ def environment_for(session: Session, *, is_reused: bool = False) -> Environment
     if not session._is_mesh and not is_reused:
         return {"values": own | values, "others": []}
     return {"values": values, "others": sorted(environment.withheld if session._nesting else own)}
+
+
+def variables_mentioned_in(pickled: bytes) -> list[str]:
+    """The names of the program's variables that stored code may read."""
+    return sorted(name for name in os.environ if name not in _OF_WORKER and os.fsencode(name) in pickled)

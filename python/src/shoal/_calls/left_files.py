@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from .._error import Error
-from .._worker.left_files import LeftFile, name_some
+from .._worker.left_files import FILES_MAX, SEARCH_HINT, LeftFile, missed_file, name_some
 from .._worker.open_files import PATTERN_MODES, Mode
 
 #: A saved file has these nanoseconds within the millisecond of its modification time, until somebody changes it.
@@ -40,10 +40,10 @@ class Destination(NamedTuple):
 
     def save(self, function: str, files: list[LeftFile]) -> None:
         """Saves the files, or none if one would replace a file of the user. Later work wins a name."""
-        patterns = [(name, mode) for name, _, _, mode in files if mode in PATTERN_MODES]
+        patterns = [file for file in files if file[3] in PATTERN_MODES]
         files = [file for file in files if file[3] not in PATTERN_MODES]
-        for pattern, mode in patterns:
-            self._refuse_match(function, pattern, {name for name, *_ in files} if mode == "removed" else None)
+        for pattern in patterns:
+            self._refuse_match(function, pattern, files)
         with _lock:
             try:
                 paths = [self._path_of(name) for name, *_ in files]
@@ -59,16 +59,15 @@ class Destination(NamedTuple):
             except OSError as error:
                 raise Error(f"cannot save the files that '{function}' wrote: {error}") from None
 
-    def _refuse_match(self, function: str, pattern: str, replaced: set[str] | None) -> None:
-        """The local call would have found what the pattern matches here. ``replaced`` is for a deletion."""
+    def _refuse_match(self, function: str, search: LeftFile, files: list[LeftFile]) -> None:
+        """The local call would have found, or deleted, what a pattern matches here."""
         if self.folder is None:
             return
+        pattern, matches, _, mode = search
+        own = {name for name, *_ in files} if mode == "removed" else set(os.fsdecode(matches).split("\0"))
         for name in glob.iglob(pattern, root_dir=self.folder, recursive=True):
-            if replaced is None or (name not in replaced and not os.path.isdir(os.path.join(self.folder, name))):
-                raise Error(
-                    f"'{function}' looked for {pattern} in its own empty folder, and so did not find your {name}",
-                    "search and delete in your program and pass it what it needs, or use a path that the peers share",
-                )
+            if name not in own and not (mode == "removed" and os.path.isdir(os.path.join(self.folder, name))):
+                raise Error(f"'{function}' {missed_file(pattern, name)}", SEARCH_HINT)
 
     def _path_of(self, name: str) -> Path:
         if self.folder is None:
@@ -95,6 +94,13 @@ class Destination(NamedTuple):
             _writers[path] = max(self.number, _writers.get(path, -1))
             marked_ns = time.time_ns() // _MILLISECOND_NS * _MILLISECOND_NS + _MARK_NS
             os.utime(path, ns=(marked_ns, marked_ns))
+
+
+def names_in_working_directory() -> list[str]:
+    """For work that cannot report its searches, and so checks them itself."""
+    with suppress(OSError), os.scandir() as entries:
+        return [entry.name for entry in itertools.islice(entries, FILES_MAX)]
+    return []
 
 
 if sys.platform == "win32":

@@ -28,6 +28,7 @@ from .._transport.records import Records
 from .._transport.submission import DEFAULT_OPTIONS, JobOptions, Submission
 from .._worker.control import REQUEST_FILE
 from .environment import environment_for
+from .left_files import names_in_working_directory
 from .printed import Printed
 from .reuse import identity_files
 
@@ -146,6 +147,7 @@ def _body_of(work: Work, session: Session, store: BlobStore | None) -> bytes:
         "program": program,
         "environment": environment,
         "is_stored": work.kind == "stored",
+        "program_names": names_in_working_directory() if work.kind == "stored" else [],
         "python": f"{sys.version_info.major}.{sys.version_info.minor}",
         "cloudpickle": cloudpickle.__version__,
         "values": paths,

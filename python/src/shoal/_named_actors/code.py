@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 import cloudpickle
 
+from .._calls.environment import variables_mentioned_in
 from .._error import Error
 from .._pickling.blobs import RecentBlobs
 from .._pickling.packed import bytes_of
@@ -30,8 +31,8 @@ from .pickling import Key, dump, reduce_class
 _MODULES = """_classes _error _own_modules _params _named_actors/__init__ _named_actors/class_attributes
 _named_actors/context _named_actors/handle _named_actors/outcome _named_actors/parts _named_actors/pickling
 _named_actors/printing _named_actors/turns _worker/__init__ _worker/__main__ _worker/classes
-_worker/context _worker/control _worker/import_guard _worker/imports _worker/module_table _worker/outcomes
-_worker/refusal _worker/scope _worker/wire"""
+_worker/context _worker/control _worker/environment _worker/import_guard _worker/imports _worker/module_table
+_worker/outcomes _worker/refusal _worker/scope _worker/wire"""
 
 _PACKAGE = b"""
 from ._error import Error
@@ -59,7 +60,7 @@ if "SHOAL_CACHE" in os.environ:
 add_user_packages()
 from shoal._named_actors.turns import main
 
-main(__loader__.get_data("class.pickle"), {carried!r})
+main(__loader__.get_data("class.pickle"), {carried!r}, {variables!r})
 """
 
 
@@ -99,8 +100,9 @@ def pack_class(cls: type, threads: int, carried: tuple[type, ...] = ()) -> Code:
         inputs = tuple(pack(its, f"a variable of '{cls.__name__}'") for its in packed.futures)
         wire = bytes_of(packed.body), tuple(map(bytes_of, packed.buffers)), inputs, bundle and _sources(bundle), None
         keys = [] if named is None else sorted(packer.classes.keys() - named.keys())
-        main = _MAIN.format(version="{}.{}".format(*sys.version_info), threads=threads, carried=keys)
-        return Code(pickle.dumps(wire, pickle.HIGHEST_PROTOCOL), main.encode(), packer.classes)
+        pickled, version = pickle.dumps(wire, pickle.HIGHEST_PROTOCOL), "{}.{}".format(*sys.version_info)
+        main = _MAIN.format(version=version, threads=threads, carried=keys, variables=variables_mentioned_in(pickled))
+        return Code(pickled, main.encode(), packer.classes)
 
 
 def pack(value: Any, what: str) -> bytes:

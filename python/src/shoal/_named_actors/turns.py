@@ -13,11 +13,15 @@ import sys
 import time
 import traceback
 import types
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from typing import Any
 
+from .._error import Error
 from .._worker import classes, scope  # noqa: F401, pickles name their hooks
+from .._worker.environment import checked_reads, guarded_stored_code
+from .._worker.refusal import Refusal
 from . import context, printing
 from .class_attributes import changed_attribute, snapshot_attributes
 from .handle import loading_post, opening_handles
@@ -31,7 +35,7 @@ PRINTED_LETTERS_MAX = 4096
 COMPARED_STATE_BYTES_MAX = 16 << 10
 
 
-def main(code: bytes, carried: list[Key]) -> None:
+def main(code: bytes, carried: list[Key], variables: list[str]) -> None:
     # What a method prints must not get among the answers, and it must not read the turns.
     turns, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
@@ -39,7 +43,8 @@ def main(code: bytes, carried: list[Key]) -> None:
     printing.replace_standard_streams()
     loading_post.set(context.send_letter)
     modules = scope.Scope({}).__enter__()
-    load_code(lambda: modules.load(pickle.loads(code)), carried)
+    with guarded_stored_code(variables):
+        load_code(lambda: modules.load(pickle.loads(code)), carried)
     while length := turns.read(LENGTH.size):
         answers.write(_run_turn(*decode_parts(turns.read(*LENGTH.unpack(length)))))
         answers.flush()
@@ -76,7 +81,7 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
         method = None
         is_unreadable = False
         try:
-            with printing.capture(printed):
+            with printing.capture(printed), _checked_variables():
                 if kind == "construct":
                     args, kwargs = pickle.loads(value)
                     actor, result = cls(*args, **kwargs), None
@@ -111,6 +116,15 @@ def _run_turn(turn: dict[str, Any], values: list[bytes]) -> bytes:
         )
     state, carried = _checked_state(actor, turn["name"])
     return encode_parts({"calls": views, "layout": json.dumps(carried) if carried else ""}, [state, *results])
+
+
+@contextmanager
+def _checked_variables() -> Iterator[None]:
+    try:
+        with checked_reads():
+            yield
+    except Refusal as refusal:
+        raise Error(*refusal.args) from None
 
 
 def _method_for(actor: Any, kind: str, value: bytes) -> tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]:

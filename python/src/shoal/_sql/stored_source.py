@@ -15,6 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from .._calls.environment import variables_mentioned_in
 from .._error import Error
 from .._pickling.blobs import RecentBlobs
 from .._pickling.packed import Packed
@@ -31,6 +32,7 @@ _LOADER = (
     "outcomes",
     "classes",
     "module_table",
+    "environment",
     "import_guard",
     "context",
     "imports",
@@ -45,14 +47,14 @@ _SOURCE = """
 import base64, pickle, sys, types, zlib
 if sys.version_info[:2] != {version}:
     raise RuntimeError("it was registered from Python %d.%d; register it from the peers' version" % {version})
-loader, wire = pickle.loads(zlib.decompress(base64.b64decode(
+loader, wire, variables = pickle.loads(zlib.decompress(base64.b64decode(
     "{pickled}"
 )))
 for name, text in loader.items():
     module = sys.modules[__name__ + "." + name] = types.ModuleType(__name__ + "." + name)
     module.__package__ = __name__
     exec(compile(text, "<worker>", "exec"), vars(module))
-handler, __shoal_context__ = module.restore(wire)
+handler, __shoal_context__ = module.restore(wire, variables)
 """
 
 
@@ -123,7 +125,8 @@ def _checked_pickle(packed: Packed, secrets: SecretFinder | None) -> bytes:
     if packed.futures:
         raise Error("a function of SQL cannot refer to a future", _HINT)
     loader = {name: (Path(__file__).parent.with_name("_worker") / f"{name}.py").read_bytes() for name in _LOADER}
-    pickled = zlib.compress(pickle.dumps((loader, packed.inline())))
+    wire = packed.inline()
+    pickled = zlib.compress(pickle.dumps((loader, wire, variables_mentioned_in(pickle.dumps(wire)))))
     if len(pickled) > PICKLE_BYTES_MAX:
         raise Error(f"the function and its values have {len(pickled)} bytes; the limit is {PICKLE_BYTES_MAX}", _HINT)
     if secrets and (secret := secrets.find(packed)):

@@ -16,6 +16,7 @@ _ACCESSORS = ("os", "posixpath", "collections.abc", "_collections_abc", __name__
 withheld: frozenset[str] = frozenset()
 #: The first of those that the current call has read. The call may have caught the exception.
 _first_read: str | None = None
+_is_stored = False
 
 
 class Environment(TypedDict):
@@ -46,6 +47,19 @@ class checked_reads:
             raise _refusal(_first_read) from None
 
 
+class guarded_stored_code(checked_reads):
+    """A block for code that outlives its program, and so gets none of its variables. ``names`` are those it mentions."""
+
+    def __init__(self, names: list[str]) -> None:
+        self._names = frozenset(names)
+
+    def __enter__(self) -> None:
+        global withheld, _is_stored
+        super().__enter__()
+        withheld, _is_stored = self._names, True
+        os.environ.__class__ = _GuardedEnviron
+
+
 class _GuardedEnviron(os._Environ):  # type: ignore[type-arg]
     def __getitem__(self, name: str) -> Any:
         global _first_read
@@ -56,7 +70,8 @@ class _GuardedEnviron(os._Environ):  # type: ignore[type-arg]
 
 
 def _refusal(name: str) -> Refusal:
+    remedy = f"start the peers with --pass-env {name}" if _is_stored else f"send it with shoal.connect(env=[{name!r}])"
     return Refusal(
         f"your code reads the environment variable {name}, which is set in your program but is not sent to the peers",
-        f"send it with shoal.connect(env=[{name!r}]), or pass its value as an argument",
+        f"{remedy}, or pass its value as an argument",
     )

@@ -11,7 +11,7 @@ from fnmatch import fnmatchcase
 
 from .open_files import PATTERN_MODES, Mode, OpenFiles
 from .refusal import Refusal
-from .searches import Searches
+from .searches import Patterns, Searches
 
 #: The most files that one call or task may leave, and their most bytes together.
 FILES_MAX = 10_000
@@ -29,6 +29,7 @@ _DOWNLOAD_FOLDERS = frozenset({"gensim-data", "nltk_data", "scikit_learn_data", 
 #: The headers of SQLite and DuckDB, with their offsets. Both update a database that exists.
 _DATABASE_HEADERS = ((b"SQLite format 3\0", 0), (b"DUCK", 8))
 _ELSEWHERE = "write results to a URL or a shared file system, and scratch files to TMPDIR"
+SEARCH_HINT = "search and delete in your program and pass it what it needs, or use a path that the peers share"
 
 
 class LeftFiles:
@@ -45,13 +46,8 @@ class LeftFiles:
 
     def collect(self, bytes_max: int) -> list[LeftFile]:
         """Reads the new files. Raises a refusal if they are too large, or lie in the home folder."""
-        missed, removed = self._searches.take()
-        if (
-            not (missed or removed)
-            and self._open.is_idle()
-            and _is_untouched(self._folder)
-            and _is_untouched(self._home)
-        ):
+        patterns = self._searches.take()
+        if not patterns and self._open.is_idle() and _is_untouched(self._folder) and _is_untouched(self._home):
             return []
         if beside := self._take_from_home():
             what = f"files in the home folder of a peer's process would be deleted: {name_some(beside)}"
@@ -66,27 +62,31 @@ class LeftFiles:
             limit = f"{FILES_MAX:,} files or {bytes_max >> 20} MiB"
             raise Refusal(f"the files that the work wrote exceed {limit}: {names}", _ELSEWHERE)
         unread = (path for path, mode in self._open.modes.items() if mode == "update")
-        missed |= {glob.escape(self._name_of(path)) for path in unread if path.startswith(self._folder + os.sep)}
-        files = [self._read(path, status, missed, removed) for path, status in sorted(changed.items())]
+        missed = {glob.escape(self._name_of(path)) for path in unread if path.startswith(self._folder + os.sep)}
+        patterns.missed |= missed
+        files = [self._read(path, status, patterns) for path, status in sorted(changed.items())]
         files += [(name, added, False, mode) for name, mode, added in self._open.take_new_text()]
-        # The work has made what it did not find, as in "if not exists(folder): mkdir(folder)".
-        files += [(its, b"", False, "missed") for its in sorted(missed) if not self._has_made(its)]
-        files += [(its, b"", False, "removed") for its in sorted(removed)]
+        files += [(its, self._matches_of(its), False, "searched") for its in sorted(patterns.searched | missed)]
+        files += [(its, b"", False, "removed") for its in sorted(patterns.removed)]
         self._known = {path: _stamp_of(its) for path, its in found.items()}
-        self._open.modes.clear()
+        self._open.forget_modes()
         return files
 
-    def refuse_any(self) -> None:
-        """For work whose answer has no room for files."""
-        if files := [its for its in self.collect(TASK_BYTES_MAX) if its[3] not in PATTERN_MODES]:
-            what = f"save stores only rows, so these files would be deleted: {name_some([its[0] for its in files])}"
-            raise Refusal(what, _ELSEWHERE)
+    def refuse_any(self, program_names: list[str]) -> None:
+        """For work whose answer has no room for files. The names are those in the program's working directory."""
+        left = self.collect(TASK_BYTES_MAX)
+        if files := [name for name, *_, mode in left if mode not in PATTERN_MODES]:
+            raise Refusal(f"save stores only rows, so these files would be deleted: {name_some(files)}", _ELSEWHERE)
+        for pattern, *_ in left:
+            top = pattern.partition(os.sep)[0]
+            for name in filter(lambda name: fnmatchcase(name, top), program_names):
+                raise Refusal(f"the function {missed_file(pattern, name)}", SEARCH_HINT)
 
     def keep_for_object(self) -> None:
         """Leaves the present files to the object whose constructor has made them, until they change."""
         self._open.follow_unclosed()
         self._known = {path: _stamp_of(its) for path, its in _files_in(self._folder)}
-        self._open.modes.clear()
+        self._open.forget_modes()
         self._home_names = set(os.listdir(self._home))
 
     def forget(self, *, has_failed: bool) -> None:
@@ -96,26 +96,28 @@ class LeftFiles:
             self._open.follow_unclosed()
         self._searches.take()
         self._known.clear()
-        self._open.modes.clear()
+        self._open.forget_modes()
 
-    def _read(self, path: str, status: os.stat_result, missed: set[str], removed: set[str]) -> LeftFile:
+    def _read(self, path: str, status: os.stat_result, patterns: Patterns) -> LeftFile:
         mode = self._open.modes.get(path, "replace" if path in self._known else "create")
         with open(path, "rb") as file:
             file.seek(self._known.get(path, (0, 0))[0] if mode == "append" else 0)
             name, content = self._name_of(path), file.read()
         is_database = any(content.startswith(header, at) for header, at in _DATABASE_HEADERS)
         if path not in self._known:
-            was_missed = glob.escape(name) in missed
-            if any(fnmatchcase(name, pattern) for pattern in removed):
+            was_missed = glob.escape(name) in patterns.missed
+            was_measured = glob.escape(name) in patterns.measured or path in self._open.measured
+            if any(fnmatchcase(name, pattern) for pattern in patterns.removed):
                 mode = "replace"
-            elif is_database or (was_missed and mode == "append"):
+            elif is_database or (mode == "append" and (was_missed or was_measured)):
                 mode = "first"
             elif was_missed:
                 mode = "update"
         return name, content, bool(status.st_mode & stat.S_IXUSR), mode
 
-    def _has_made(self, pattern: str) -> bool:
-        return os.access(os.path.join(self._folder, pattern), os.F_OK)
+    def _matches_of(self, pattern: str) -> bytes:
+        """The work may have made what it did not find, as in ``if not exists(folder): mkdir(folder)``."""
+        return os.fsencode("\0".join(glob.iglob(pattern, root_dir=self._folder, recursive=True)))
 
     def _name_of(self, path: str) -> str:
         return os.path.relpath(path, self._folder)
@@ -129,6 +131,10 @@ class LeftFiles:
         for path in new:
             os.unlink(path)
         return [os.path.join("~", os.path.relpath(path, self._home)) for path in sorted(new)]
+
+
+def missed_file(pattern: str, name: str) -> str:
+    return f"looked for {pattern} in its own folder, and so did not find your {name}"
 
 
 def name_some(names: list[str]) -> str:

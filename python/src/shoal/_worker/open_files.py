@@ -8,16 +8,19 @@ import os
 import weakref
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from typing import IO, Any, BinaryIO, Literal
 
 from .imports import IMPORT_FOLDER_PREFIX
+from .module_table import is_called_by_own_code
 
 #: ``continue`` replaces the file of an earlier run, and appends to that of this run.
 #: ``create`` is for a file that the work would perhaps have updated, had it been there, and ``update`` for one that
 #: it has looked for. ``first`` is for one that it has begun, such as a database or a table with its header.
-#: ``missed`` is no file, but a glob pattern that matched nothing. ``removed`` is one for files that it meant to delete.
-Mode = Literal["replace", "append", "continue", "create", "update", "first", "missed", "removed"]
-PATTERN_MODES = ("missed", "removed")
+#: ``searched`` is no file, but a glob pattern, whose content lists the work's own matches, separated by NUL.
+#: ``removed`` is a pattern for missing files that the work meant to delete.
+Mode = Literal["replace", "append", "continue", "create", "update", "first", "searched", "removed"]
+PATTERN_MODES = ("searched", "removed")
 
 
 class OpenFiles:
@@ -30,6 +33,8 @@ class OpenFiles:
         self._folder = folder
         #: How each path has been written.
         self.modes: dict[str, Mode] = {}
+        #: The paths that were opened for appending, and then asked for their position.
+        self.measured: set[str] = set()
         #: The files that were opened since the last look, with their paths and their names for the program.
         self._opened: list[tuple[weakref.ref[IO[Any]], str, str]] = []
         #: The text files that have stayed open, each with its name, its mode and a reader that outlasts its folder.
@@ -49,6 +54,8 @@ class OpenFiles:
                 if self.modes.get(path, "append") == "append":
                     self.modes[path] = "append" if "a" in mode else "replace"
                 self._opened.append((weakref.ref(opened), path, name))
+                if "a" in mode:
+                    opened.tell = partial(self._tell, weakref.ref(opened), path)
         return opened
 
     def __reduce__(self) -> str:
@@ -56,6 +63,10 @@ class OpenFiles:
 
     def is_idle(self) -> bool:
         return not self._opened and not self._followed and not self.modes
+
+    def forget_modes(self) -> None:
+        self.modes.clear()
+        self.measured.clear()
 
     def follow_unclosed(self) -> None:
         """Flushes the new files that are still open, and follows those of text from now on."""
@@ -82,6 +93,13 @@ class OpenFiles:
                 self._followed.append((reference, name, mode, reader))
             else:
                 reader.close()
+
+    def _tell(self, reference: weakref.ref[Any], path: str) -> int:
+        """A program writes a header at position 0. A strong reference would keep the file from being closed."""
+        if is_called_by_own_code((__name__,)):
+            self.measured.add(path)
+        file = reference()
+        return os.path.getsize(path) if file is None else int(type(file).tell(file))
 
     def _name_of(self, path: str) -> str | None:
         """``None`` unless it is a visible file in the working directory of a call or of an import."""

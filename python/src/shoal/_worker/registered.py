@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sys
-from typing import Any
+from typing import Any, Self
 
+from .environment import guarded_stored_code
 from .scope import Scope
 from .wire import Wire
 
@@ -14,8 +15,13 @@ class BatchScope(Scope):
 
     _claimed: frozenset[str] = frozenset()
 
-    def __enter__(self) -> BatchScope:  # noqa: PYI034, typing has no Self in Python 3.9
+    def __init__(self, variables: list[str]) -> None:
+        super().__init__({})
+        self._guard = guarded_stored_code(variables)
+
+    def __enter__(self) -> Self:
         super().__enter__()
+        self._guard.__enter__()
         for name in self._claimed:
             self.table.claim(name)
         for name, module in self.modules.items():
@@ -30,10 +36,11 @@ class BatchScope(Scope):
         self._claimed, self.borrowed = frozenset(self.table.claimed), []
         super().__exit__()
         self.modules = kept
+        self._guard.__exit__()
 
 
-def restore(wire: Wire) -> tuple[Any, BatchScope]:
+def restore(wire: Wire, variables: list[str]) -> tuple[Any, BatchScope]:
     """The function or the object, and the scope to call it in."""
-    with BatchScope({}) as scope:
+    with BatchScope(variables) as scope:
         function, args, kwargs = scope.load(wire)
         return function(*args, **kwargs) if isinstance(function, type) else function, scope

@@ -161,7 +161,7 @@ class Runner:
                 with checked_reads():
                     self._table = self._table_for(self._function(task), batches)
                 if self._request["is_stored"]:
-                    self._left_files.refuse_any()
+                    self._left_files.refuse_any(self._request["program_names"])
                 else:
                     self._files = self._left_files.collect(TASK_BYTES_MAX)
             except Refusal as refusal:

@@ -1,4 +1,4 @@
-"""Notes the files that the program's own code has looked for in vain, because only the program's folder has them."""
+"""Notes where work looks for files in its own folder, since the program's folder may have others."""
 
 from __future__ import annotations
 
@@ -7,96 +7,132 @@ import glob
 import os
 import pathlib
 import shutil
-from collections.abc import Callable, Iterable, Iterator
+import sys
+from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Any
 
-from .module_table import is_called_by_own_code
+from .module_table import own_module_names
 
-#: Modules whose frames lie between the program's code and a search.
-_SEARCHERS = ("os", "glob", "pathlib", "pathlib._local", "pathlib._abc", "genericpath", __name__)
+#: The searches of these modules are part of another search, or find the source lines of a traceback.
+_IGNORED_CALLERS = frozenset(
+    {"os", "glob", "pathlib", "pathlib._local", "pathlib._abc", "pathlib._os", "genericpath", "posixpath", "shutil"}
+    | {"inspect", "linecache"}
+)
+#: Libraries look at these to describe a run, or to find packages.
+_IGNORED_LIBRARY_PATTERNS = frozenset({"*", ".git", ".hg", ".svn"})
 #: More patterns of one call are not noted.
 PATTERNS_MAX = 10_000
+_PACKAGE = __name__.rpartition(".")[0] + "."
 _lexists = os.path.lexists
 
 
+@dataclass
+class Patterns:
+    """Glob patterns, relative to the working directory."""
+
+    #: What the work has listed or has not found.
+    searched: set[str] = field(default_factory=set)
+    #: The files that the program's own code has not found.
+    missed: set[str] = field(default_factory=set)
+    #: The files whose size it has read.
+    measured: set[str] = field(default_factory=set)
+    #: The missing files that it meant to delete.
+    removed: set[str] = field(default_factory=set)
+
+    def __bool__(self) -> bool:
+        return bool(self.searched or self.measured or self.removed)
+
+
 class Searches:
-    """Wraps the functions that test for a file or list a folder, and would find nothing without raising."""
+    """Wraps the functions that test for a file or list a folder."""
 
     def __init__(self, folder: str) -> None:
         self._folder = folder
-        #: The glob patterns that matched nothing, relative to the working directory.
-        self._missed: set[str] = set()
-        #: Those of files that were to be deleted.
-        self._removed: set[str] = set()
+        self.patterns = Patterns()
         for owner, names in (
             (os, ("access",)),
             (os.path, ("exists", "lexists", "isfile", "isdir")),
             (pathlib.Path, ("exists", "is_file", "is_dir")),
         ):
             for name in names:
-                self._watch(owner, name, _literal)
-        self._watch(os, "listdir", _children)
-        self._watch(os, "walk", _children, is_lazy=True)
-        self._watch(pathlib.Path, "iterdir", _children, is_lazy=True)
-        self._watch(glob, "iglob", _pattern, is_lazy=True)
-        self._watch(pathlib.Path, "glob", _below, is_lazy=True)
-        self._watch(pathlib.Path, "rglob", lambda path, pattern, **_: _below(path, f"**/{pattern}"), is_lazy=True)
-        self._watch_removal(os, "remove", _literal)
-        self._watch_removal(os, "unlink", _literal)
-        self._watch_removal(shutil, "rmtree", lambda path, *_, **__: _below(path, "**"))
+                _watch(owner, name, self._note_test)
+        for owner, name in ((os, "stat"), (os.path, "getsize"), (os.path, "getmtime"), (pathlib.Path, "stat")):
+            _watch(owner, name, self._note_measurement)
+        for owner, name, pattern_of in (
+            (os, "listdir", _children),
+            (os, "scandir", _children),
+            (os, "walk", _descendants),
+            (pathlib.Path, "iterdir", _children),
+            (pathlib.Path, "walk", _descendants),
+            (pathlib.Path, "glob", _below),
+            (pathlib.Path, "rglob", lambda path, pattern, **_: _below(path, f"**/{pattern}")),
+            (glob, "glob", _pattern),
+            (glob, "iglob", _pattern),
+        ):
+            _watch(owner, name, functools.partial(self._note_listing, pattern_of))
+        for owner, name, pattern_of in (
+            (os, "remove", _literal),
+            (os, "unlink", _literal),
+            (pathlib.Path, "unlink", _literal),
+            (shutil, "rmtree", _descendants),
+        ):
+            _watch(owner, name, functools.partial(self._note_removal, pattern_of))
 
-    def take(self) -> tuple[set[str], set[str]]:
-        """Returns the patterns of the searches and of the deletions that found nothing."""
-        taken, self._missed, self._removed = (self._missed, self._removed), set(), set()
+    def take(self) -> Patterns:
+        taken = self.patterns
+        if taken:
+            self.patterns = Patterns()
         return taken
 
-    def _note(self, patterns: set[str], pattern_of: Callable[[], str]) -> None:
-        if len(patterns) < PATTERNS_MAX and is_called_by_own_code(_SEARCHERS):
-            # It may be a file descriptor, or the working directory may be gone.
-            with suppress(TypeError, OSError):
-                if (pattern := os.path.abspath(pattern_of())).startswith(self._folder + os.sep):
-                    patterns.add(pattern[len(self._folder) + 1 :])
+    def _note_test(self, is_own: bool, path: Any, *_: Any, **__: Any) -> None:
+        if (pattern := self._relative(_literal(path), is_own)) and not _lexists(path):
+            _add(self.patterns.searched, pattern)
+            if is_own:
+                _add(self.patterns.missed, pattern)
 
-    def _watch_removal(self, owner: Any, name: str, pattern_of: Callable[..., str]) -> None:
-        remove = getattr(owner, name)
+    def _note_measurement(self, is_own: bool, path: Any, *_: Any, **__: Any) -> None:
+        self._note_test(is_own, path)
+        if is_own:
+            _add(self.patterns.measured, self._relative(_literal(path), is_own))
 
-        def watched(path: Any, *args: Any, **kwargs: Any) -> Any:
-            if not _lexists(path):
-                self._note(self._removed, lambda: pattern_of(path))
-            return remove(path, *args, **kwargs)
+    def _note_listing(self, pattern_of: Callable[..., str], is_own: bool, /, *args: Any, **kwargs: Any) -> None:
+        _add(self.patterns.searched, self._relative(pattern_of(*args, **kwargs), is_own))
 
-        _replace(owner, name, watched)
+    def _note_removal(self, pattern_of: Callable[..., str], is_own: bool, path: Any, *_: Any, **__: Any) -> None:
+        if is_own and not _lexists(path):
+            _add(self.patterns.removed, self._relative(pattern_of(path), is_own))
 
-    def _watch(self, owner: Any, name: str, pattern_of: Callable[..., str], *, is_lazy: bool = False) -> None:
-        search = getattr(owner, name)
-
-        def note(args: Any, kwargs: Any) -> None:
-            self._note(self._missed, lambda: pattern_of(*args, **kwargs))
-
-        def follow(found: Iterable[Any], args: Any, kwargs: Any) -> Iterator[Any]:
-            is_empty = True
-            for item in found:
-                # os.walk lists an empty folder too.
-                is_empty = is_empty and isinstance(item, tuple) and not any(item[1:])
-                yield item
-            if is_empty:
-                note(args, kwargs)
-
-        def watched(*args: Any, **kwargs: Any) -> Any:
-            found = search(*args, **kwargs)
-            if is_lazy:
-                return follow(found, args, kwargs)
-            if not found:
-                note(args, kwargs)
-            return found
-
-        _replace(owner, name, watched)
+    def _relative(self, pattern: str, is_own: bool) -> str | None:
+        pattern = os.path.abspath(pattern)
+        if not pattern.startswith(self._folder + os.sep):
+            return None
+        pattern = pattern[len(self._folder) + 1 :]
+        return pattern if is_own or pattern not in _IGNORED_LIBRARY_PATTERNS else None
 
 
-def _replace(owner: Any, name: str, watched: Any) -> None:
-    original = getattr(owner, name)
-    functools.update_wrapper(watched, original)
+def _add(patterns: set[str], pattern: str | None) -> None:
+    if pattern and len(patterns) < PATTERNS_MAX:
+        patterns.add(pattern)
+
+
+def _watch(owner: Any, name: str, note: Callable[..., None]) -> None:
+    """Has ``note`` called before a function, with the same arguments and whether the caller is the program's code."""
+    original = getattr(owner, name, None)
+    if original is None:
+        return
+
+    @functools.wraps(original)
+    def watched(*args: Any, **kwargs: Any) -> Any:
+        frame = sys._getframe().f_back
+        caller = frame.f_globals.get("__name__", "__main__") if frame else "__main__"
+        if caller not in _IGNORED_CALLERS and not str(caller).startswith(_PACKAGE):
+            # The path may be a file descriptor, or the working directory may be gone.
+            with suppress(TypeError, ValueError, OSError):
+                note(caller in own_module_names, *args, **kwargs)
+        return original(*args, **kwargs)
+
     # Pickle finds it under this name.
     watched.__module__ = getattr(owner, "__module__", owner.__name__)
     setattr(owner, name, watched)
@@ -105,12 +141,16 @@ def _replace(owner: Any, name: str, watched: Any) -> None:
             supporters.add(watched)
 
 
-def _literal(path: Any, *_: Any, **__: Any) -> str:
+def _literal(path: Any) -> str:
     return glob.escape(os.fsdecode(path))
 
 
-def _children(path: Any = ".", *_: Any, **__: Any) -> str:
+def _children(path: Any = ".") -> str:
     return _below(path, "*")
+
+
+def _descendants(path: Any, *_: Any, **__: Any) -> str:
+    return _below(path, "**")
 
 
 def _below(path: Any, pattern: Any, **_: Any) -> str:
