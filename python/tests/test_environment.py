@@ -57,7 +57,7 @@ def test_on_a_mesh_a_variable_is_named_or_refused(workers: shoal.Mesh, peers: Lo
 @pytest.mark.parametrize("read", [rate, rate_or_default])
 def test_stored_code_may_not_take_the_default_of_a_variable_of_its_program(workers: shoal.Mesh, read: Any) -> None:
     class Till:
-        def rate(self) -> str:
+        def rate(self) -> Any:
             return read()
 
         def other(self) -> str:

@@ -303,7 +303,7 @@ def test_a_listing_of_a_folder_that_the_call_writes_to_lacks_no_file(workers: sh
 
 
 def test_a_search_in_saved_work_is_refused_if_the_program_has_a_match(workers: shoal.Mesh) -> None:
-    search = lambda _: {"found": os.path.exists("data/rates.csv")}  # noqa: E731
+    search = lambda _: {"found": os.path.exists("data/rates.csv")}
     save("other")
     workers.map(search, [{"n": 1}]).save("lost-writes/searched")
     save("data/rates.csv")

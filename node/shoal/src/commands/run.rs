@@ -174,7 +174,7 @@ impl RunArgs {
         self.terms.default_version(&commands)?;
         let mut request = self.request(&files)?;
         let mesh = self.target.mesh_unless_local(self.local)?;
-        request.env = variables::choose(&commands, &self.env, self.terms.inheritance(mesh.is_none()))?;
+        request.env = variables::choose(&commands, &files, &self.env, self.terms.inheritance(mesh.is_none()))?;
         let Some(client) = mesh else {
             if let Some(name) = of_mesh.filter(|_| !matches!(self.target.mesh(ADD_LOCAL), Ok(None))) {
                 return Err(mesh_is_not_asked(&name));
@@ -203,6 +203,9 @@ impl RunArgs {
     fn request(&self, files: &[LocalFile]) -> Result<RunRequest, Failure> {
         let command = self.map.as_ref().or(self.command.as_ref()).cloned().unwrap_or_default();
         let each = self.each.as_deref().map(EachLines::read).transpose()?;
+        if let Some(each) = &each {
+            files::refuse_tests_of_local_files(&command, &each.lines, files)?;
+        }
         Ok(RunRequest {
             map: command,
             combine: self.combine.clone(),

@@ -55,7 +55,7 @@ class OpenFiles:
                     self.modes[path] = "append" if "a" in mode else "replace"
                 self._opened.append((weakref.ref(opened), path, name))
                 if "a" in mode:
-                    opened.tell = partial(self._tell, weakref.ref(opened), path)
+                    vars(opened)["tell"] = partial(self._tell, weakref.ref(opened), path)
         return opened
 
     def __reduce__(self) -> str:

@@ -72,13 +72,9 @@ class Searches:
             (glob, "iglob", _pattern),
         ):
             _watch(owner, name, functools.partial(self._note_listing, pattern_of))
-        for owner, name, pattern_of in (
-            (os, "remove", _literal),
-            (os, "unlink", _literal),
-            (pathlib.Path, "unlink", _literal),
-            (shutil, "rmtree", _descendants),
-        ):
-            _watch(owner, name, functools.partial(self._note_removal, pattern_of))
+        for owner, name in ((os, "remove"), (os, "unlink"), (pathlib.Path, "unlink")):
+            _watch(owner, name, functools.partial(self._note_removal, _literal))
+        _watch(shutil, "rmtree", functools.partial(self._note_removal, _descendants))
 
     def take(self) -> Patterns:
         taken = self.patterns

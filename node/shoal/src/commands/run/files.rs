@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 use shoal_cli::failure::Failure;
+use shoal_exec::programs::CommandTemplate;
 use shoal_gateway::view::RunFile;
 use shoal_types::{Error, ProgramFile};
 use tokio::io::AsyncReadExt;
@@ -19,6 +20,9 @@ const PIECE_BYTES: usize = 256 << 10;
 
 /// More files than this are taken for a folder that was not meant.
 const FILES_MAX: usize = 10_000;
+
+/// A larger file is not searched for the variables that it reads.
+const SCRIPT_BYTES_MAX: u64 = 256 << 10;
 
 /// Linux reads so much of a `#!` line.
 const SHEBANG_BYTES_MAX: usize = 256;
@@ -36,6 +40,11 @@ impl LocalFile {
     fn new(name: String, path: PathBuf) -> Result<Self, Failure> {
         let meta = fs::metadata(&path).map_err(|error| Failure::file("read", &path, &error))?;
         Ok(Self { name, is_executable: meta.permissions().mode() & 0o111 != 0, path, bytes: meta.len() })
+    }
+
+    /// The content, if it is text and small enough for a script.
+    pub(super) fn script(&self) -> Option<String> {
+        fs::read_to_string(Some(&self.path).filter(|_| self.bytes <= SCRIPT_BYTES_MAX)?).ok()
     }
 
     pub(super) fn view(&self) -> RunFile {
@@ -83,6 +92,37 @@ pub(super) fn going_along(commands: &[&str], given: &[PathBuf]) -> Result<Vec<Lo
         LocalFile::new(name, path).map(|file| LocalFile { is_executable: file.is_executable || is_script, ..file })
     };
     files.into_iter().map(local).collect()
+}
+
+/// Refuses a command that tests for a file of a line, as in `test -e {}.done`, if only this machine has that file.
+pub(super) fn refuse_tests_of_local_files(command: &str, lines: &[String], files: &[LocalFile]) -> Result<(), Failure> {
+    let uploaded: BTreeSet<&Path> = files.iter().flat_map(|file| Path::new(&file.name).ancestors()).collect();
+    for word in tested_words(command) {
+        for (number, line) in (1..).zip(lines) {
+            let name = CommandTemplate::fill_word(&word, line.as_bytes(), number);
+            let name = String::from_utf8_lossy(&name);
+            let name = name.trim_start_matches("./");
+            if ProgramFile::fits(name) && Path::new(name).exists() && !uploaded.contains(Path::new(name)) {
+                return Err(Failure::request(
+                    format!("the command tests for {word}, and would not find your {name}, which is not uploaded"),
+                    "skip finished lines with --output and --resume, or add the files with --file",
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The words with a placeholder that follow a file operator of `test`.
+fn tested_words(command: &str) -> Vec<String> {
+    let unquoted = command.replace(['"', '\''], "");
+    let words: Vec<&str> = unquoted.split(is_between_words).filter(|word| !word.is_empty() && *word != "!").collect();
+    let is_test = |[program, operator, word]: &&[&str; 3]| {
+        ["test", "[", "[["].contains(program)
+            && ["-e", "-f", "-d", "-s", "-r", "-x"].contains(operator)
+            && word.contains('{')
+    };
+    words.array_windows().filter(is_test).map(|[.., word]| (*word).to_owned()).collect()
 }
 
 /// A hash of the files that commands name by an absolute path, and that therefore do not go along.
@@ -210,6 +250,18 @@ mod tests {
         assert_eq!(found("/usr/bin/env ../a"), [""; 0]);
         assert_eq!(patterns(r#"grep 'a*' "b\"*" c\* ./data/*.csv; echo $((2 * $?))"#), ["data/*.csv"]);
         assert!(quoted_names(r#"python3 "./it's mine.py""#).any(|name| name == "it's mine.py"));
+    }
+
+    #[test]
+    fn a_test_for_the_file_of_a_line_is_refused_if_that_stays_behind() {
+        let check = |command, line: &str, files| refuse_tests_of_local_files(command, &[line.into()], files).is_ok();
+        let uploaded = going_along(&["cat src/main.rs"], &[]).unwrap();
+        for command in ["test -e {.}.rs || run {}", "if [ ! -f './{//}/main.rs' ]; then run; fi", "[[ -d {//} ]]"] {
+            assert!(!check(command, "src/main.c", &[]), "{command}");
+            assert!(check(command, "src/main.c", &uploaded), "{command}");
+            assert!(check(command, "other/main.c", &[]), "{command}");
+        }
+        assert!(check("grep -e {}", "src", &[]));
     }
 
     #[tokio::test]

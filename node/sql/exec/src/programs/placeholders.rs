@@ -93,6 +93,17 @@ impl CommandTemplate {
         (script + &self.script, variables)
     }
 
+    /// Replaces the placeholders of one word, as the shell will for this line.
+    pub fn fill_word(word: &str, line: &[u8], number: u32) -> Vec<u8> {
+        let mut filled = Vec::new();
+        for part in word.split_inclusive('}') {
+            let (before, last) = part.split_at(part.rfind('{').unwrap_or(0));
+            filled.extend(before.as_bytes());
+            filled.extend(Placeholder::parse(last).map_or_else(|| last.into(), |it| it.value(line, number)));
+        }
+        filled
+    }
+
     fn edits(&mut self, command: &str, outline: &CommandOutline, depth: usize) -> Result<Vec<Edit>> {
         if outline.is_too_deep || depth > SCRIPTS_DEPTH_MAX {
             return Err(Error::invalid("the command is nested too deeply", "put it into a script: './script.sh {}'"));
