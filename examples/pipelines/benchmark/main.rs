@@ -12,6 +12,7 @@ mod on_rayon;
 mod on_shoal;
 mod rounds;
 mod side;
+mod tables;
 mod workloads;
 
 use std::num::NonZeroU32;
@@ -22,11 +23,12 @@ use crate::measurement::Result;
 use crate::workloads::Workload;
 
 const USAGE: &str = "\
-usage: pipelines-benchmark [--renoir PROGRAM] [--join-mb MB] [PART]...
+usage: pipelines-benchmark [--renoir PROGRAM] [--shoal PROGRAM] [--join-mb MB] [PART]...
 
   PART              word-count, join, k-means, page-rank, components, dense-page-rank, or compare for these six;
-                    rounds; model; large-join. The default is all of them.
+                    rounds; model; large-join; tables. The default is all of them.
   --renoir PROGRAM  Renoir's side, which examples/pipelines/benchmark/run builds
+  --shoal PROGRAM   a release build of shoal, without which the part tables is left out
   --join-mb MB      the size of the large join, 4000 by default. TMPDIR needs three times as much room.
 
 example: pipelines-benchmark compare rounds";
@@ -47,7 +49,9 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<()> {
+    let shipped = shoal_mesh::ship(tables::tasks);
     let mut renoir = None;
+    let mut shoal = None;
     let mut join_mb = 4_000;
     let mut parts = Vec::new();
     let mut arguments = std::env::args().skip(1);
@@ -64,10 +68,11 @@ fn run() -> Result<()> {
                 return Ok(());
             }
             "--renoir" => renoir = Some(PathBuf::from(value()?)),
+            "--shoal" => shoal = Some(PathBuf::from(value()?)),
             "--join-mb" => {
                 join_mb = value()?.parse().map(NonZeroU32::get).map_err(|_| "--join-mb needs a positive integer")?;
             }
-            "compare" | "rounds" | "model" | "large-join" => parts.push(argument),
+            "compare" | "rounds" | "model" | "large-join" | "tables" => parts.push(argument),
             part if WORKLOADS.iter().any(|(name, _)| *name == part) => parts.push(argument),
             _ => return Err(format!("unknown argument '{argument}'\n{USAGE}").into()),
         }
@@ -89,5 +94,9 @@ fn run() -> Result<()> {
     if wants("large-join") {
         large_join::report(join_mb.into())?;
     }
-    Ok(())
+    match shoal {
+        Some(shoal) if wants("tables") => tables::report(&shoal, shipped),
+        None if parts.iter().any(|part| part == "tables") => Err("the part tables needs --shoal".into()),
+        _ => Ok(()),
+    }
 }
