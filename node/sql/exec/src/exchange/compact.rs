@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, AsArray, GenericByteViewArray, MutableArrayData, RecordBatch, RecordBatchOptions, make_array,
+    Array, ArrayData, ArrayRef, AsArray, GenericByteViewArray, MutableArrayData, RecordBatch, RecordBatchOptions,
+    make_array,
 };
 use arrow::buffer::Buffer;
 use arrow::compute::concat_batches;
@@ -58,7 +59,7 @@ fn compact_column(column: &ArrayRef) -> ArrayRef {
                 let data = column.to_data();
                 let mut copy = MutableArrayData::new(vec![&data], false, column.len());
                 match copy.try_extend(0, 0, column.len()) {
-                    Ok(()) => make_array(copy.freeze()),
+                    Ok(()) => make_array(with_compact_views(copy.freeze())),
                     Err(_) => Arc::clone(column),
                 }
             } else {
@@ -68,9 +69,27 @@ fn compact_column(column: &ArrayRef) -> ArrayRef {
     }
 }
 
+/// A copy of a nested column still has all buffers of the texts within it.
+fn with_compact_views(data: ArrayData) -> ArrayData {
+    match data.data_type() {
+        DataType::Utf8View | DataType::BinaryView => compact_column(&make_array(data)).into_data(),
+        DataType::List(_) | DataType::LargeList(_) | DataType::Struct(_) | DataType::Map(..) if has_views(&data) => {
+            let children = data.child_data().iter().cloned().map(with_compact_views).collect();
+            data.clone().into_builder().child_data(children).build().unwrap_or(data)
+        }
+        _ => data,
+    }
+}
+
+fn has_views(data: &ArrayData) -> bool {
+    matches!(data.data_type(), DataType::Utf8View | DataType::BinaryView) || data.child_data().iter().any(has_views)
+}
+
 #[cfg(test)]
 mod tests {
-    use arrow::array::{Int64Array, StringViewArray};
+    use arrow::array::{Int64Array, ListArray, StringViewArray};
+    use arrow::buffer::OffsetBuffer;
+    use arrow::datatypes::Field;
 
     use super::*;
 
@@ -78,7 +97,10 @@ mod tests {
     fn a_slice_of_text_has_the_text_of_its_rows_alone() {
         let texts = StringViewArray::from_iter_values((0..1000).map(|n| format!("{n}: {}", "long text ".repeat(20))));
         let numbers = Int64Array::from_iter_values(0..1000);
+        let item = Arc::new(Field::new_list_field(DataType::Utf8View, true));
+        let lists = ListArray::new(item, OffsetBuffer::from_lengths([1; 1000]), Arc::new(texts.clone()), None);
         let batch = RecordBatch::try_from_iter([
+            ("list", Arc::new(lists) as ArrayRef),
             ("text", Arc::new(texts) as ArrayRef),
             ("number", Arc::new(numbers) as ArrayRef),
         ]);
