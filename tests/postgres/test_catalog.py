@@ -254,6 +254,16 @@ def test_a_folder_of_files_is_a_table(mesh: Server) -> None:
     assert mesh.psql(r"\d door.visits", "-At") == "day|date|||\nguests|bigint|||\n"
 
 
+def test_a_folder_that_is_not_named_is_described_by_its_outermost_files(mesh: Server, db: Any) -> None:
+    (mesh.home / "days").mkdir()
+    for day in range(9):
+        (mesh.home / f"days/{day}.csv").write_text({4: "n,middle\n1,2\n", 8: "n,last\n1,2\n"}.get(day, "n\n1\n"))
+    mesh.run("put", "days/", "landing/days/")
+    columns = "SELECT column_name FROM information_schema.columns WHERE table_schema = 'landing'"
+    for condition, names in [("", "last n"), ("AND table_name = 'days'", "last middle n"), ("", "last middle n")]:
+        assert [name for (name,) in db.execute(f"{columns} {condition} ORDER BY 1")] == names.split()
+
+
 def test_a_view_keeps_its_dialect(mesh: Server, db: Any) -> None:
     db.execute("CREATE VIEW kept AS SELECT 0.1 + 0.2 AS Exact, count(*) FROM pg_views WHERE viewname = 'kept'")
     assert mesh.rows('SELECT "exact", count FROM public.kept') == [(Decimal("0.3"), 1)]

@@ -56,7 +56,8 @@ use self::fallback::Fallback;
 use self::rewrites::expand_arrangements::expand_for_stages;
 use self::rewrites::physical_rules::finish_physical_plan;
 use self::rewrites::{
-    broadcast_small_sides, eager_aggregation, range_sort, scalar_subqueries, top_groups, top_k_threshold,
+    broadcast_small_sides, eager_aggregation, partition_pruning, range_sort, scalar_subqueries, top_groups,
+    top_k_threshold,
 };
 pub(crate) use self::stages::balancing::{BalancedInput, Balancing};
 pub(crate) use self::stages::fragment::{
@@ -221,7 +222,14 @@ impl PlanningContext<'_> {
 
     async fn physical_plan(&self, logical: LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, Fallback> {
         let logical = Box::pin(scalar_subqueries::evaluate_scalar_subqueries(self, logical)).await?;
-        let plan = self.state.create_physical_plan(&logical).await.map_err(planning_error)?;
+        let optimized = self.state.optimize(&logical).map_err(planning_error)?;
+        let optimized = Box::pin(partition_pruning::with_pruned_partitions(self, optimized)).await?;
+        self.plan_optimized(&optimized).await
+    }
+
+    async fn plan_optimized(&self, optimized: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>, Fallback> {
+        let plan = self.state.query_planner().create_physical_plan(optimized, &*self.state).await;
+        let plan = plan.map_err(planning_error)?;
         let plan = Box::pin(expand_for_stages(self, plan)).await?;
         let plan = Box::pin(broadcast_small_sides::broadcast_small_sides(self, plan)).await?;
         Ok(finish_physical_plan(plan).map_err(planning_error)?)

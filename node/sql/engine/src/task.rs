@@ -43,7 +43,8 @@ use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{BucketWriter, Fetcher, Gatherer, InputPortion, SpillDir, TaskInputs, TaskOutputs};
 use shoal_exec::operators::{
     Partitioner, plain_batches, plain_schema, with_bounded_unnests, with_cancellation, with_coded_inputs,
-    with_grace_joins, with_guarded_windows, with_hash_aggregates, with_shared_tables, with_stable_sorts,
+    with_grace_joins, with_guarded_windows, with_hash_aggregates, with_search_joins, with_shared_tables,
+    with_stable_sorts,
 };
 use shoal_exec::programs::{PipeExec, ProgramExec, ProgramRunner};
 use shoal_optimizer::volatile;
@@ -358,6 +359,7 @@ impl TaskRunner {
             JoinBuilds::Own => with_build_sides(plan, &Built::new())?,
             JoinBuilds::AsPlanned => plan,
         };
+        let plan = with_search_joins(plan, self.task.memory_bytes, &self.cancellation)?;
         let plan = with_grace_joins(
             with_cancellation(plan, &self.cancellation)?,
             is_shared,

@@ -244,3 +244,46 @@ async fn a_query_of_many_files_gets_all_that_any_of_its_scans_needs() {
     mesh.put(&format!("b/t/_delta_log/{:020}.json", 1), file(201).to_string());
     assert_eq!(rows(&mesh, "SELECT n FROM b.t WHERE n > 200").await, "201");
 }
+
+#[tokio::test]
+async fn the_values_of_a_small_table_rule_out_partitions() {
+    let mesh = Mesh::new(2);
+    mesh.sql("CREATE TABLE b.sales PARTITIONED BY (day) AS SELECT value AS id, nullif(value % 8, 0)::INT AS day FROM range(80)").await.unwrap();
+    mesh.sql("CREATE TABLE b.days AS FROM (VALUES (6, true), (7, true), (2, false), (NULL, true)) AS t (day, is_new)")
+        .await
+        .unwrap();
+    let kept = |name: &String| !name.contains("/day=") || name.contains("/day=6/") || name.contains("/day=7/");
+    let new = "(FROM b.days WHERE is_new) AS d";
+    let unpruned = [
+        (format!("SELECT count(*) FROM b.sales s LEFT JOIN {new} USING (day)"), "80"),
+        (format!("SELECT count(*) FROM b.sales s FULL JOIN {new} USING (day)"), "81"),
+        (format!("SELECT count(*) FROM b.sales s WHERE NOT EXISTS (FROM {new} WHERE d.day = s.day)"), "60"),
+        (format!("SELECT count(*) FROM b.sales s JOIN {new} ON d.day IS NOT DISTINCT FROM s.day"), "30"),
+        (format!("SELECT count(*) FROM (FROM b.sales ORDER BY id LIMIT 8) s JOIN {new} USING (day)"), "2"),
+        ("SELECT max(day) FROM b.sales WHERE id < 3".to_owned(), "2"),
+        ("SELECT min(day), max(day), count(*) FROM b.sales".to_owned(), "1|7|80"),
+        ("SELECT min(day), max(day) FROM b.sales".to_owned(), "1|7"),
+    ];
+    for (sql, expected) in unpruned {
+        assert_eq!(rows(&mesh, &sql).await, expected, "{sql}");
+    }
+    mesh.names().iter().filter(|name| !kept(name)).for_each(|name| mesh.lose(name));
+    assert!(mesh.sql("SELECT sum(id) FROM b.sales").await.is_err());
+    let pruned = [
+        (format!("SELECT sum(id) FROM b.sales JOIN {new} USING (day)"), "850"),
+        (format!("SELECT count(*), sum(id) FROM {new} LEFT JOIN b.sales USING (day)"), "21|850"),
+        (format!("SELECT count(*) FROM {new} WHERE NOT EXISTS (FROM b.sales s WHERE d.day = s.day)"), "1"),
+        ("SELECT sum(id) FROM b.sales WHERE day IN (SELECT day + 5 FROM b.days)".to_owned(), "430"),
+        ("SELECT count(id) FROM b.sales WHERE day IN (SELECT day FROM b.days WHERE day % 9 = 8)".to_owned(), "0"),
+        ("SELECT max(day) FROM b.sales".to_owned(), "7"),
+        ("DELETE FROM b.sales WHERE day = 7".to_owned(), "b.sales|1|0|0|10"),
+        ("SELECT max(day) FROM b.sales".to_owned(), "6"),
+        (
+            format!("MERGE INTO b.sales s USING {new} ON s.day = d.day AND id = 6 WHEN MATCHED THEN DELETE"),
+            "b.sales|2|0|0|1",
+        ),
+    ];
+    for (sql, expected) in pruned {
+        assert_eq!(rows(&mesh, &sql).await, expected, "{sql}");
+    }
+}

@@ -31,7 +31,7 @@ pub use grace_join::with_grace_joins;
 pub use group_top::{GroupTop, GroupTopExec};
 pub use guarded_windows::with_guarded_windows;
 pub use hide_build_order::HideBuildOrder;
-pub use join::{HashJoin, JoinTable, table_bytes, with_shared_tables};
+pub use join::{HashJoin, JoinTable, table_bytes, with_search_joins, with_shared_tables};
 pub use ordered_coalesce::OrderedCoalesceExec;
 pub use partitioner::Partitioner;
 pub use plain_layout::{plain_batches, plain_schema};

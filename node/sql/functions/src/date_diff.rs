@@ -3,14 +3,16 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, AsArray, Int64Array};
+use arrow::array::{Array, ArrayRef, AsArray, Int64Array};
+use arrow::compute::try_binary;
 use arrow::datatypes::{DataType, TimeUnit};
-use arrow::temporal_conversions::timestamp_us_to_datetime;
+use arrow::error::ArrowError;
 use chrono::Datelike;
-use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
+use datafusion::common::{Result as DfResult, ScalarValue, exec_datafusion_err, exec_err, plan_err};
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility};
 
-use crate::clock::{TIMESTAMP, TimestampClock, ticks_of};
+use crate::calendar::{CivilDate, Days};
+use crate::clock::{TIMESTAMP, TimestampClock, month_number, out_of_range, ticks_of};
 
 const DAY_US: i64 = 86_400_000_000;
 
@@ -66,27 +68,19 @@ impl ScalarUDFImpl for DateDiff {
         let [unit, from, to] = &args.args[..] else { return exec_err!("date_diff takes a unit and two times") };
         let constant = args.args.iter().all(|arg| matches!(arg, ColumnarValue::Scalar(_)));
         let rows = if constant { 1 } else { args.number_rows };
-        let (unit, from, to) = (unit.to_array(rows)?, from.to_array(rows)?, to.to_array(rows)?);
-        let units = unit.as_string::<i32>();
-        let (from_clock, to_clock) = (TimestampClock::of(from.data_type())?, TimestampClock::of(to.data_type())?);
-        let (from, to) = (ticks_of(&from)?, ticks_of(&to)?);
-        let one = |at: usize| -> DfResult<Option<i64>> {
-            if units.is_null(at) || from.is_null(at) || to.is_null(at) {
-                return Ok(None);
-            }
-            let unit = units.value(at);
-            match difference(
-                unit,
-                in_calendar(unit, from_clock, from.value(at)),
-                in_calendar(unit, to_clock, to.value(at)),
-            ) {
-                Some(count) => Ok(Some(count)),
-                None => {
-                    exec_err!("date_diff knows no unit '{}': day, week, month, quarter, year, hour, …", units.value(at))
-                }
+        let (from, to) = (from.to_array(rows)?, to.to_array(rows)?);
+        let differences = match unit {
+            ColumnarValue::Scalar(ScalarValue::Utf8(Some(name))) => differences(name, &from, &to)?,
+            _ => {
+                let names = unit.to_array(rows)?;
+                let one = |(at, name): (usize, Option<&str>)| -> DfResult<_> {
+                    let counts =
+                        name.map(|name| differences(name, &from.slice(at, 1), &to.slice(at, 1))).transpose()?;
+                    Ok(counts.and_then(|counts| counts.iter().next().flatten()))
+                };
+                names.as_string::<i32>().iter().enumerate().map(one).collect::<DfResult<_>>()?
             }
         };
-        let differences = (0..rows).map(one).collect::<DfResult<Int64Array>>()?;
         Ok(match constant {
             true => ColumnarValue::Scalar(ScalarValue::try_from_array(&differences, 0)?),
             false => ColumnarValue::Array(Arc::new(differences)),
@@ -94,55 +88,85 @@ impl ScalarUDFImpl for DateDiff {
     }
 }
 
-/// Days and longer units are counted in a moment's own zone. Shorter ones count the time that passes.
-fn in_calendar(unit: &str, clock: TimestampClock, time_us: i64) -> i64 {
-    const HOUR_US: i64 = 3_600_000_000;
-    let is_of_calendar = || difference(unit, 0, HOUR_US) == Some(0);
-    match clock.zone.filter(|_| is_of_calendar()).and_then(|_| clock.read(time_us)) {
-        Some(local) => local.naive_local().and_utc().timestamp_micros(),
-        None => time_us,
-    }
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Unit {
+    /// Less than a day. These count the time that passes, and the others count in a moment's own zone.
+    Microseconds(i64),
+    Day,
+    Week,
+    Months(i64),
+    IsoYear,
 }
 
-fn difference(unit: &str, from_us: i64, to_us: i64) -> Option<i64> {
-    if ["week", "weeks", "w"].iter().any(|week| unit.eq_ignore_ascii_case(week)) {
-        return Some(difference("day", from_us, to_us)? / 7);
-    }
-    count_boundaries(unit, to_us)?.checked_sub(count_boundaries(unit, from_us)?)
+fn differences(name: &str, from: &ArrayRef, to: &ArrayRef) -> DfResult<Int64Array> {
+    let unit = Unit::named(name);
+    let unit = unit.ok_or_else(|| {
+        exec_datafusion_err!("date_diff knows no unit '{name}': day, week, month, quarter, year, hour, …")
+    })?;
+    let difference = |from: i64, to: i64| {
+        to.checked_sub(from).ok_or_else(|| ArrowError::from_external_error(out_of_range("date_diff").into()))
+    };
+    let counts: Int64Array = try_binary(&unit.count_boundaries(from)?, &unit.count_boundaries(to)?, difference)?;
+    Ok(if unit == Unit::Week { counts.unary(|days| days / 7) } else { counts })
 }
 
-/// Counts the unit boundaries between a fixed origin and a time.
-fn count_boundaries(unit: &str, time_us: i64) -> Option<i64> {
-    let day = time_us.div_euclid(DAY_US);
-    let months =
-        || timestamp_us_to_datetime(time_us).map(|time| i64::from(time.year()) * 12 + i64::from(time.month0()));
-    Some(match unit.to_ascii_lowercase().trim_end_matches('s') {
-        "microsecond" | "u" => time_us,
-        "millisecond" | "m" => time_us.div_euclid(1_000),
-        "second" | "sec" | "" => time_us.div_euclid(1_000_000),
-        "minute" | "min" => time_us.div_euclid(60_000_000),
-        "hour" | "hr" | "h" => time_us.div_euclid(3_600_000_000),
-        "day" | "d" => day,
-        "month" | "mon" => months()?,
-        "quarter" => months()?.div_euclid(3),
-        "year" | "yr" | "y" => months()?.div_euclid(12),
-        "decade" => months()?.div_euclid(120),
-        "century" | "centurie" => months()?.div_euclid(1_200),
-        "millennium" | "millennia" => months()?.div_euclid(12_000),
-        "isoyear" => timestamp_us_to_datetime(time_us)?.iso_week().year().into(),
-        _ => return None,
-    })
+impl Unit {
+    fn named(name: &str) -> Option<Self> {
+        Some(match name.to_ascii_lowercase().trim_end_matches('s') {
+            "microsecond" | "u" => Self::Microseconds(1),
+            "millisecond" | "m" => Self::Microseconds(1_000),
+            "second" | "sec" | "" => Self::Microseconds(1_000_000),
+            "minute" | "min" => Self::Microseconds(60_000_000),
+            "hour" | "hr" | "h" => Self::Microseconds(3_600_000_000),
+            "day" | "d" => Self::Day,
+            "week" | "w" => Self::Week,
+            "month" | "mon" => Self::Months(1),
+            "quarter" => Self::Months(3),
+            "year" | "yr" | "y" => Self::Months(12),
+            "decade" => Self::Months(120),
+            "century" | "centurie" => Self::Months(1_200),
+            "millennium" | "millennia" => Self::Months(12_000),
+            "isoyear" => Self::IsoYear,
+            _ => return None,
+        })
+    }
+
+    /// Counts the boundaries between a fixed origin and each time. Weeks count days.
+    fn count_boundaries(self, times: &ArrayRef) -> DfResult<Int64Array> {
+        let (clock, ticks) = (TimestampClock::of(times.data_type())?, ticks_of(times)?);
+        if let Self::Microseconds(width) = self {
+            return Ok(ticks.unary(|time| time.div_euclid(width)));
+        }
+        match (self, Days::of(times)) {
+            (Self::Day | Self::Week, Some(days)) => return Ok(days.days.unary(i64::from)),
+            (Self::Months(width), Some(days)) => {
+                return Ok(days
+                    .map(|day| CivilDate::of(day).months())
+                    .unary(|months| i64::from(months).div_euclid(width)));
+            }
+            _ => {}
+        }
+        let count = |time_us: i64| {
+            let local = clock.read(time_us).map(|time| time.naive_local());
+            Some(match self {
+                Self::Months(width) => i64::from(month_number(&local?)).div_euclid(width),
+                Self::IsoYear => local?.iso_week().year().into(),
+                _ => local.map_or(time_us, |local| local.and_utc().timestamp_micros()).div_euclid(DAY_US),
+            })
+        };
+        ticks.try_unary(|time| count(time).ok_or_else(|| out_of_range("date_diff")))
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use chrono::NaiveDateTime;
+    use arrow::array::StringArray;
 
     use super::*;
 
     #[test]
     fn a_unit_counts_where_it_begins() {
-        let at = |text: &str| text.parse::<NaiveDateTime>().unwrap().and_utc().timestamp_micros();
+        let at = |text: &str| arrow::compute::cast(&StringArray::from(vec![text]), &TIMESTAMP).unwrap();
         for (unit, from, to, expected) in [
             ("day", "2024-02-28T23:59:00", "2024-03-01T00:00:00", 2),
             ("month", "2024-01-31T00:00:00", "2024-02-01T00:00:00", 1),
@@ -151,8 +175,8 @@ mod tests {
             ("quarter", "1969-12-31T00:00:00", "1970-04-01T00:00:00", 2),
             ("HOUR", "1969-12-31T23:59:59", "1970-01-01T00:00:00", 1),
         ] {
-            assert_eq!(difference(unit, at(from), at(to)), Some(expected), "{unit}");
+            assert_eq!(differences(unit, &at(from), &at(to)).unwrap().value(0), expected, "{unit}");
         }
-        assert_eq!(count_boundaries("fortnight", 0), None);
+        assert_eq!(Unit::named("fortnight"), None);
     }
 }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray, Float64Array, Int32Array, Int64Array};
-use arrow::compute::{DatePart, binary, cast, date_part as part_of};
+use arrow::compute::{DatePart, binary, cast};
 use arrow::datatypes::{DataType, FieldRef, Int32Type, IntervalMonthDayNano, TimeUnit};
 use datafusion::common::{Result as DfResult, ScalarValue, exec_err, plan_err};
 use datafusion::functions::datetime;
@@ -16,6 +16,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
+use crate::calendar;
 use crate::clock::{SECOND_NS, TIMESTAMP, out_of_range, tick_ns, ticks_of, timestamp_type};
 use crate::intervals::{intervals_of, is_span, length_ns};
 use crate::kernel::{ScalarDefinition, argument_type, is_text, over_arrays, value_type};
@@ -147,9 +148,19 @@ impl ScalarUDFImpl for Parts {
                 let both: Int32Array = binary(years, weeks, |year, week| year.wrapping_mul(100).wrapping_add(week))?;
                 Ok(Arc::new(both))
             }),
-            _ => self.plain.invoke_with_args(args),
+            _ => match (of, part.parse().ok().filter(|_| *args.return_type() == DataType::Int32)) {
+                (ColumnarValue::Array(times), Some(part)) if let Some(parts) = calendar::part_of(times, part) => {
+                    Ok(ColumnarValue::Array(Arc::new(parts)))
+                }
+                _ => self.plain.invoke_with_args(args),
+            },
         }
     }
+}
+
+fn part_of(times: &ArrayRef, part: DatePart) -> DfResult<ArrayRef> {
+    Ok(calendar::part_of(times, part)
+        .map_or_else(|| arrow::compute::date_part(times, part), |parts| Ok(Arc::new(parts)))?)
 }
 
 /// Returns the number of the century or millennium of a year. The first begins with the year 1.

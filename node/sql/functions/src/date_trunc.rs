@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use arrow::array::{ArrayRef, Int32Array};
 use arrow::compute::{DatePart, cast};
 use arrow::datatypes::{DataType, FieldRef};
 use chrono::{Datelike, NaiveDate, NaiveTime, TimeZone, Weekday};
@@ -15,6 +16,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
+use crate::calendar::{CivilDate, Days, first_day_of};
 use crate::clock::{DAY_NS, SECOND_NS, TimestampClock, moment, month_number, out_of_range, ticks_of, timestamp_type};
 use crate::kernel::{is_text, over_arrays};
 use crate::time_spans::TimeSpans;
@@ -80,6 +82,9 @@ impl ScalarUDFImpl for DateTrunc {
         };
         let clock = TimestampClock::of(to)?;
         over_arrays(&args.args[1..], |times| {
+            if let Some(days) = unit.first_days(&times[0]) {
+                return Ok(cast(&Days::midnights(&days), to)?);
+            }
             let is_span = clock.zone.is_none() && matches!(unit, Unit::Nanoseconds(_));
             let truncate = |start: Option<i64>| if is_span { start } else { unit.truncate(start?, clock) };
             let truncate = |start| truncate(start).ok_or_else(|| out_of_range("date_trunc"));
@@ -114,6 +119,19 @@ impl Unit {
             (_, "decade" | "decades") => Self::Months(120),
             (_, "century" | "centuries") => Self::Months(1_200),
             (_, "millennium" | "millennia") => Self::Months(12_000),
+            _ => return None,
+        })
+    }
+
+    /// Returns the first day of each time's unit, if `calendar` can compute it.
+    fn first_days(self, times: &ArrayRef) -> Option<Int32Array> {
+        let first_of = |day, width| first_day_of(CivilDate::of(day).months().div_euclid(width) * width);
+        Some(match self {
+            Self::Nanoseconds(DAY_NS) => Days::of(times)?.days,
+            Self::Week => Days::of(times)?.map(|day| day - (day + 3).rem_euclid(7)),
+            Self::Months(1) => Days::of(times)?.map(|day| first_of(day, 1)),
+            Self::Months(3) => Days::of(times)?.map(|day| first_of(day, 3)),
+            Self::Months(12) => Days::of(times)?.map(|day| first_of(day, 12)),
             _ => return None,
         })
     }

@@ -4,9 +4,9 @@
 //!
 //! | subject | modules |
 //! |---|---|
-//! | times | `at_time_zone`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
+//! | times | `at_time_zone`, `calendar`, `clock`, `date_diff`, `date_part`, `date_trunc`, `in_zone`, `interval_sum`, `intervals`, `time_*`, `timestamp_casts`, `window_bounds` |
 //! | text | `format`, `length`, `patterns`, `regexp_*`, `string_split`, `text_tools` |
-//! | other scalars | `arrow_cast`, `coalesce`, `decimal_*`, `flat_key`, `key_hash`, `narrow_sum`, `normalize`, `number_*`, `only_value`, `opaque`, `raise`, `range_key`, `row_hash`, `shared_operand`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
+//! | other scalars | `arrow_cast`, `coalesce`, `decimal_*`, `distinct_values`, `flat_key`, `key_hash`, `narrow_sum`, `normalize`, `number_*`, `only_value`, `opaque`, `raise`, `range_key`, `row_hash`, `shared_operand`, `signed_counts`, `size_limit`, `type_of`, `wide_decimals` |
 //! | the type of values that share a column | `common_type*` |
 //! | aggregates | `avg`, `co_moments`, `collected`, `min_max`, `percentile`, `sum`; over window frames, `sliding` |
 //! | `exp`, `sin` and their kin, for the whole program | `c_math` |
@@ -18,6 +18,7 @@ mod arrow_cast;
 mod at_time_zone;
 mod avg;
 mod c_math;
+mod calendar;
 mod clock;
 mod co_moments;
 mod coalesce;
@@ -30,10 +31,12 @@ mod date_trunc;
 mod decimal_divide;
 mod decimal_floats;
 mod decimal_literals;
+mod distinct_values;
 mod expressions;
 mod flat_key;
 mod format;
 mod in_zone;
+mod interval_sum;
 mod intervals;
 mod kernel;
 mod key_hash;
@@ -82,6 +85,7 @@ pub use decimal_floats::{
 pub use expressions::{compared_operands, count_nodes, without_alias};
 pub use flat_key::{flat_key, has_flat_key};
 pub use in_zone::{add_in_zone, depends_on_zone, in_zone};
+pub use interval_sum::with_interval_kernel;
 pub use intervals::{INTERVAL, as_interval, is_span, longest_interval, scaled_interval, shortest_interval};
 pub use key_hash::key_hash;
 pub use min_max::{max, min};

@@ -9,8 +9,8 @@ use datafusion::logical_expr::AggregateUDF;
 
 use crate::{
     arrow_cast, at_time_zone, avg, coalesce, common_type_planner, date_diff, date_part, date_trunc, decimal_divide,
-    decimal_floats, decimal_literals, flat_key, format, in_zone, intervals, key_hash, length, min_max, narrow_sum,
-    normalize, number_tools, only_value, opaque, patterns, percentile, raise, range_key, regexp_extract,
+    decimal_floats, decimal_literals, flat_key, format, in_zone, interval_sum, intervals, key_hash, length, min_max,
+    narrow_sum, normalize, number_tools, only_value, opaque, patterns, percentile, raise, range_key, regexp_extract,
     regexp_iteration, regexp_replace, row_hash, shared_operand, signed_counts, size_limit, sliding, string_split, sum,
     text_tools, time_arithmetic, time_bucket, time_format, timestamp_casts, type_of, wide_decimals, window_bounds,
     zoned_series,
@@ -42,6 +42,7 @@ pub fn register(state: &mut SessionState) {
         time_bucket::date_bin(),
         coalesce::coalesce(),
         string_split::string_split(),
+        interval_sum::function(),
         intervals::scaled_interval(),
         intervals::as_interval(),
         intervals::longest_interval(),
@@ -81,7 +82,7 @@ pub fn register(state: &mut SessionState) {
         percentile::discrete_percentile(),
         percentile::mode(),
     ];
-    for function in aggregates {
+    for function in aggregates.into_iter().chain(sliding::shape_functions()) {
         let _ = state.register_udaf(function);
     }
     for name in zoned_series::NAMES {

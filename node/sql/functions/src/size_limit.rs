@@ -46,6 +46,7 @@ use self::growth::Growth;
 use self::lambdas::LambdaLimited;
 use self::measure::{argument_bytes, held_bytes};
 use self::work::Work;
+use crate::distinct_values::invoke_once_per_value;
 
 /// A function that makes a value from a number, such as `range`, makes at most this many bytes for a batch.
 const COUNTED_BYTES_MAX: usize = 256 << 20;
@@ -226,6 +227,13 @@ impl SizeLimited {
         Ok(ColumnarValue::Array(concat(&results.iter().map(AsRef::as_ref).collect::<Vec<_>>())?))
     }
 
+    fn invoke(&self, call: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
+        match self.signature().volatility {
+            Volatility::Immutable => invoke_once_per_value(self.name(), call, |call| self.invoke_in_steps(call)),
+            Volatility::Stable | Volatility::Volatile => self.invoke_in_steps(call),
+        }
+    }
+
     /// Calls the function, and checks for cancellation before each part of a batch that takes long.
     fn invoke_in_steps(&self, call: ScalarFunctionArgs) -> DfResult<ColumnarValue> {
         check_cancelled()?;
@@ -275,7 +283,7 @@ impl ScalarUDFImpl for SizeLimited {
         let rows = call.number_rows.max(1);
         let bytes = self.growth.bytes(&call.args, rows, call.return_type())?;
         if bytes <= self.bytes_max() as f64 {
-            return self.invoke_in_steps(call);
+            return self.invoke(call);
         }
         if self.growth.is_counted() {
             return Err(self.too_large(bytes, rows));

@@ -9,10 +9,13 @@ mod frames;
 mod moments;
 mod percentile;
 mod queue;
+mod shape;
+mod summaries;
 
 pub use frames::FrameAggregator;
 pub(crate) use moments::{STATISTICS, with_sliding_frames};
 pub(crate) use percentile::sliding_percentile;
+pub(crate) use shape::functions as shape_functions;
 
 use arrow::array::{Array, ArrayRef, AsArray};
 use arrow::datatypes::Float64Type;
@@ -33,6 +36,11 @@ pub(crate) fn sliding_average() -> Box<dyn Accumulator> {
 trait FloatSummary: FrameSummary {
     /// Summarizes one row by its first and its last argument.
     fn of(first: f64, last: f64) -> Self;
+
+    #[inline]
+    fn add_row(&mut self, first: f64, last: f64) {
+        *self = self.merge(Self::of(first, last));
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default)]

@@ -10,12 +10,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, new_null_array};
-use arrow::datatypes::{DataType, Schema};
+use arrow::datatypes::{DataType, Schema, TimeUnit};
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result as DfResult, ScalarValue};
 use datafusion::execution::{FunctionRegistry, TaskContext};
 use datafusion::functions_aggregate::count::count_udaf;
-use datafusion::logical_expr::{WindowFrame, WindowFrameBound, WindowFrameUnits};
+use datafusion::logical_expr::{WindowFrameBound, WindowFrameUnits};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Literal;
 use datafusion::physical_expr::window::{
@@ -45,7 +45,7 @@ pub fn with_own_windows(
         Some(WindowExec {
             input: Arc::clone(input),
             partition_keys: first.partition_by().to_vec(),
-            order_keys: first.order_by().iter().map(|key| Arc::clone(&key.expr)).collect(),
+            order_keys: first.order_by().to_vec(),
             functions: calls.iter().map(function).collect::<Option<_>>()?,
             properties: Arc::clone(node.properties()),
             outputs: Arc::clone(outputs),
@@ -98,7 +98,7 @@ fn window_function(call: &dyn WindowExpr, schema: &Schema, context: &TaskContext
         "percent_rank" => Some(WindowFunction::PercentRank),
         "cume_dist" => Some(WindowFunction::CumeDist),
         "ntile" => Some(WindowFunction::Ntile(integer(arguments.first()?).filter(|tiles| *tiles > 0)?.unsigned_abs())),
-        name @ ("first_value" | "last_value") => value(frame(call.get_window_frame())?, name == "last_value", None),
+        name @ ("first_value" | "last_value") => value(frame(call, schema)?, name == "last_value", None),
         name @ ("lag" | "lead") => {
             let rows = arguments.get(1).map_or(Some(1), integer)?;
             let offset = if name == "lag" { rows.checked_neg()? } else { rows };
@@ -125,7 +125,7 @@ fn aggregate(call: &dyn WindowExpr, schema: &Schema, context: &TaskContext) -> O
     // A front end may have a function of the same name.
     let is_builtin = *function == *context.udaf(function.name()).ok()? || *function == *count_udaf();
     let [argument] = <[_; 1]>::try_from(arguments).ok().filter(|_| is_builtin && !aggregate.is_distinct())?;
-    let frame = frame(call.get_window_frame())?;
+    let frame = frame(call, schema)?;
     let (takes, is_sliding) = (argument.data_type(schema).ok()?, frame.start != FrameEdge::PartitionStart);
     let aggregator = FrameAggregator::new(function.name(), &takes, aggregate.field().data_type(), is_sliding)?;
     // A filter sets values to NULL, which not every layout can do.
@@ -133,8 +133,13 @@ fn aggregate(call: &dyn WindowExpr, schema: &Schema, context: &TaskContext) -> O
     is_plain.then(|| WindowFunction::Aggregate { aggregate: Arc::new(Aggregator(aggregator)), argument, filter, frame })
 }
 
-/// Translates a frame of `ROWS`, and any frame without offsets.
-fn frame(frame: &WindowFrame) -> Option<Frame> {
+/// Translates a frame of `ROWS`, of `RANGE` with fixed distances, and any frame without offsets.
+fn frame(call: &dyn WindowExpr, schema: &Schema) -> Option<Frame> {
+    let frame = call.get_window_frame();
+    let distance = |offset: &ScalarValue| match (frame.units, call.order_by()) {
+        (WindowFrameUnits::Range, [key]) => distance(offset, &key.expr.data_type(schema).ok()?),
+        _ => None,
+    };
     let is_rows = frame.units == WindowFrameUnits::Rows;
     let edge = |bound: &WindowFrameBound, is_end: bool| {
         let offset = match bound {
@@ -145,11 +150,35 @@ fn frame(frame: &WindowFrame) -> Option<Frame> {
             WindowFrameBound::CurrentRow => return Some(FrameEdge::PeersStart),
             WindowFrameBound::Preceding(ScalarValue::UInt64(Some(rows))) if is_rows => -isize::try_from(*rows).ok()?,
             WindowFrameBound::Following(ScalarValue::UInt64(Some(rows))) if is_rows => isize::try_from(*rows).ok()?,
-            WindowFrameBound::Preceding(_) | WindowFrameBound::Following(_) => return None,
+            WindowFrameBound::Preceding(offset) => {
+                return Some(FrameEdge::Range { distance: -distance(offset)?, is_end });
+            }
+            WindowFrameBound::Following(offset) => {
+                return Some(FrameEdge::Range { distance: distance(offset)?, is_end });
+            }
         };
         offset.checked_add(is_end.into()).map(FrameEdge::Row)
     };
     Some(Frame { start: edge(&frame.start_bound, false)?, end: edge(&frame.end_bound, true)? })
+}
+
+/// Converts an offset to the ticks of a key. Months have no fixed length, and neither have days in a time zone.
+fn distance(offset: &ScalarValue, key: &DataType) -> Option<i64> {
+    const DAY_NS: i128 = 86_400_000_000_000;
+    let span = match (offset, key) {
+        (ScalarValue::Int64(distance), DataType::Int64) => return distance.filter(|distance| *distance >= 0),
+        (ScalarValue::IntervalMonthDayNano(Some(span)), _) if span.months == 0 => span,
+        _ => return None,
+    };
+    let tick_ns = match key {
+        DataType::Date32 => DAY_NS,
+        DataType::Timestamp(_, Some(zone)) if span.days != 0 && !["UTC", "+00:00"].contains(&&**zone) => return None,
+        DataType::Timestamp(TimeUnit::Microsecond, _) => 1_000,
+        DataType::Timestamp(TimeUnit::Nanosecond, _) => 1,
+        _ => return None,
+    };
+    let ns = i128::from(span.days) * DAY_NS + i128::from(span.nanoseconds);
+    (ns >= 0 && ns % tick_ns == 0).then(|| i64::try_from(ns / tick_ns).ok())?
 }
 
 /// Returns the value of an integer constant.

@@ -131,3 +131,30 @@ async fn aggregates_and_values_of_frames_are_those_of_datafusion() {
         check(&calls, KEYS[seed % KEYS.len()], frame, seed).await;
     }
 }
+
+#[tokio::test]
+async fn range_frames_with_offsets_are_those_of_datafusion() {
+    let calls = ["count(*)", "sum(price)", "max(x)", "first_value(text)", "last_value(n) IGNORE NULLS"];
+    let frames = [
+        "3 PRECEDING AND CURRENT ROW",
+        "2 PRECEDING AND 4 FOLLOWING",
+        "9 PRECEDING AND 7 PRECEDING",
+        "0 FOLLOWING AND 5 FOLLOWING",
+        "UNBOUNDED PRECEDING AND 2 PRECEDING",
+        "1 FOLLOWING AND UNBOUNDED FOLLOWING",
+    ];
+    let keys =
+        ["PARTITION BY few ORDER BY n", "ORDER BY n DESC", "ORDER BY n NULLS FIRST", "ORDER BY day DESC NULLS LAST"];
+    for (seed, (keys, frame)) in keys.iter().flat_map(|keys| frames.map(|frame| (keys, frame))).enumerate() {
+        let in_days = |word: &str| word.parse::<u8>().map_or(word.to_owned(), |days| format!("INTERVAL '{days} days'"));
+        let words = frame.split(' ').map(|word| if keys.contains("day") { in_days(word) } else { word.to_owned() });
+        check(&calls, keys, &format!("RANGE BETWEEN {}", words.collect::<Vec<_>>().join(" ")), seed).await;
+    }
+}
+
+#[tokio::test]
+async fn variances_of_sliding_frames_are_those_of_the_row_by_row_accumulator() {
+    for (seed, keys) in KEYS.iter().enumerate() {
+        check(&["var(x)", "stddev_pop(n)"], keys, "ROWS BETWEEN 1 PRECEDING AND CURRENT ROW", seed).await;
+    }
+}

@@ -1,6 +1,6 @@
 //! A hash aggregate that finds the groups of rows faster than DataFusion's.
 //!
-//! It uses DataFusion's accumulators, and has the same partial states. Groups come out in the order of their first
+//! It mostly uses DataFusion's accumulators, and has the same partial states. Groups come out in the order of their first
 //! rows. If the groups of a final aggregate outgrow its memory, DataFusion's operator takes over and spills.
 //!
 //! ```text
@@ -9,13 +9,17 @@
 //!   input                      input
 //! ```
 
+mod best_row;
 mod direct_index;
 mod distinct_count;
 mod distinct_merge;
 pub(super) mod group_keys;
 mod hash_index;
+mod joined_texts;
+mod kept_rows;
 pub(super) mod key_column;
 mod known_codes;
+mod ordered_values;
 mod partial;
 mod table;
 #[cfg(test)]

@@ -6,16 +6,20 @@
 //! ```text
 //! keys ─▶ key_codes ─▶ one integer ─▶ key_index ─▶ the key's number ─▶ table ─▶ its build rows ─▶ probe
 //! ```
+//!
+//! A join `without_equality` finds its matches by a `search` instead, and shares the rest.
 
 mod build_column;
 mod key_codes;
 mod key_index;
 mod probe;
 mod row_pairs;
+mod search;
 mod shared;
 mod table;
 #[cfg(test)]
 mod tests;
+mod without_equality;
 
 use std::sync::Arc;
 
@@ -26,9 +30,14 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter, build_join_schema};
 
+use self::search::Comparison;
 pub use self::shared::with_shared_tables;
 pub use self::table::{JoinTable, table_bytes};
+pub use self::without_equality::with_search_joins;
 use super::aggregate::key_column::stored_type;
+
+/// Three ranks and a row number.
+const SEARCH_ROW_BYTES: usize = 28;
 
 /// What a join compares and returns, apart from its inputs.
 #[derive(Debug)]
@@ -37,6 +46,8 @@ pub struct HashJoin {
     build_schema: SchemaRef,
     build_keys: Vec<Arc<dyn PhysicalExpr>>,
     probe_keys: Vec<Arc<dyn PhysicalExpr>>,
+    /// The alternatives that the keys must pass. Without any, they must be equal.
+    searched: Vec<[Comparison; 2]>,
     filter: Option<JoinFilter>,
     /// Where each column of `schema` comes from. That of a mark has no side.
     columns: Vec<ColumnIndex>,
@@ -56,16 +67,15 @@ impl HashJoin {
         if !is_plain || planned.on().is_empty() || !planned.on().iter().all(is_comparable) {
             return None;
         }
-        let (_, mut columns) = build_join_schema(&build_schema, &probe_schema, planned.join_type());
-        if let Some(projection) = planned.projection.as_deref() {
-            columns = projection.iter().map(|at| columns.get(*at).cloned()).collect::<Option<_>>()?;
-        }
+        let sides = [Arc::clone(&build_schema), probe_schema];
+        let columns = output_columns(&sides, *planned.join_type(), planned.projection.as_deref())?;
         let (build_keys, probe_keys) = planned.on().iter().cloned().unzip();
         Some(Arc::new(Self {
             join_type: *planned.join_type(),
             build_schema,
             build_keys,
             probe_keys,
+            searched: Vec::new(),
             filter: planned.filter().cloned(),
             columns,
             schema: planned.schema(),
@@ -73,9 +83,26 @@ impl HashJoin {
         }))
     }
 
+    /// The memory that the indexes of a search take for each build row.
+    fn index_row_bytes(&self) -> usize {
+        self.searched.len() * SEARCH_ROW_BYTES
+    }
+
     /// Whether the output or the filter has this column of the build side.
     fn reads_build_column(&self, index: usize) -> bool {
         let mut columns = self.columns.iter().chain(self.filter.iter().flat_map(JoinFilter::column_indices));
         columns.any(|column| column.side == JoinSide::Left && column.index == index)
+    }
+}
+
+fn output_columns(
+    sides: &[SchemaRef; 2],
+    join_type: JoinType,
+    projection: Option<&[usize]>,
+) -> Option<Vec<ColumnIndex>> {
+    let (_, columns) = build_join_schema(&sides[0], &sides[1], &join_type);
+    match projection {
+        Some(projection) => projection.iter().map(|at| columns.get(*at).cloned()).collect(),
+        None => Some(columns),
     }
 }

@@ -12,6 +12,7 @@
 
 mod frames;
 mod functions;
+mod range_edges;
 mod values;
 mod waiting;
 
@@ -22,7 +23,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::Result as DfResult;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use shoal_arrow::single_input_plan_methods;
@@ -33,6 +34,7 @@ pub use self::values::FrameValue;
 
 use self::frames::{KeyRuns, RowPlaces};
 use self::functions::WindowEvaluator;
+use self::range_edges::RangeEdges;
 use self::waiting::WaitingRows;
 use super::yielding::yielding;
 use crate::exchange::{SpillDir, TaskOutputs};
@@ -42,7 +44,7 @@ use crate::exchange::{SpillDir, TaskOutputs};
 pub struct WindowExec {
     pub input: Arc<dyn ExecutionPlan>,
     pub partition_keys: Vec<Arc<dyn PhysicalExpr>>,
-    pub order_keys: Vec<Arc<dyn PhysicalExpr>>,
+    pub order_keys: Vec<PhysicalSortExpr>,
     pub functions: Vec<WindowFunction>,
     pub properties: Arc<PlanProperties>,
     pub outputs: Arc<TaskOutputs>,
@@ -57,6 +59,7 @@ struct WindowStream {
     partitions: KeyRuns,
     /// The runs of rows with equal order keys, if a function needs them.
     peers: Option<KeyRuns>,
+    ranges: Option<RangeEdges>,
     /// The edges that must be known of a row before its functions are computed.
     edges: Vec<FrameEdge>,
     evaluators: Vec<WindowEvaluator>,
@@ -87,6 +90,7 @@ impl WindowStream {
         for runs in self.peers.iter_mut().chain([&mut self.partitions]) {
             runs.push(&batch, self.rows_read)?;
         }
+        self.ranges.iter_mut().try_for_each(|ranges| ranges.push(&batch))?;
         for evaluator in &mut self.evaluators {
             evaluator.push(&batch, self.rows_read)?;
         }
@@ -100,6 +104,7 @@ impl WindowStream {
             FrameEdge::PartitionStart | FrameEdge::PeersStart => true,
             FrameEdge::Row(offset) => row.saturating_add_signed(*offset) <= self.rows_read,
             FrameEdge::PeersEnd => self.peers.as_ref().is_some_and(|peers| peers.has_ended(row)),
+            FrameEdge::Range { .. } => self.ranges.as_ref().is_some_and(|ranges| ranges.has_edges_of(row)),
             FrameEdge::PartitionEnd => false,
         };
         self.partitions.has_ended(row) || self.edges.iter().all(is_known)
@@ -108,8 +113,10 @@ impl WindowStream {
     fn evaluate(&mut self, batch: &RecordBatch) -> DfResult<RecordBatch> {
         let rows = self.rows_returned..self.rows_returned + batch.num_rows();
         self.rows_returned = rows.end;
+        let partitions = self.partitions.take(rows.clone(), self.rows_read);
         let places = RowPlaces {
-            partitions: self.partitions.take(rows.clone(), self.rows_read),
+            ranges: self.ranges.as_mut().map(|ranges| ranges.take(rows.clone(), &partitions)).unwrap_or_default(),
+            partitions,
             peers: self.peers.as_mut().map(|peers| peers.take(rows.clone(), self.rows_read)).unwrap_or_default(),
             rows,
         };
@@ -141,10 +148,12 @@ impl ExecutionPlan for WindowExec {
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
         let edges: Vec<FrameEdge> = self.functions.iter().flat_map(WindowFunction::edges).collect();
         let needs_peers = edges.iter().any(|edge| matches!(edge, FrameEdge::PeersStart | FrameEdge::PeersEnd));
+        let order_keys = self.order_keys.iter().map(|key| Arc::clone(&key.expr));
         let window = WindowStream {
             schema: self.schema(),
             partitions: KeyRuns::new(self.partition_keys.clone()),
-            peers: needs_peers.then(|| KeyRuns::new([&self.partition_keys[..], &self.order_keys].concat())),
+            peers: needs_peers.then(|| KeyRuns::new(self.partition_keys.iter().cloned().chain(order_keys).collect())),
+            ranges: RangeEdges::new(&self.order_keys, &edges),
             edges,
             evaluators: self.functions.iter().map(WindowEvaluator::new).collect(),
             waiting: WaitingRows::new(self, &context),

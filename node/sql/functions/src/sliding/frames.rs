@@ -1,4 +1,4 @@
-//! Computes `count`, `sum`, `avg`, `min` and `max` over many frames at once.
+//! Computes `count`, `sum`, `avg`, `min`, `max`, variances and standard deviations over many frames at once.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -10,8 +10,10 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, Decimal128Type, DecimalType, Float64Type, Int64Type, UInt64Type};
 use datafusion::common::{Result as DfResult, internal_err};
 
-use super::Total;
+use super::moments::{Finish, finish};
 use super::queue::{FrameSummary, SummaryQueue};
+use super::{FloatSummary, Total};
+use crate::co_moments::CoMoments;
 use crate::decimal_divide::ratio;
 use crate::min_max::flip_negative64;
 use crate::sum::too_large;
@@ -33,6 +35,7 @@ enum Folds {
     ExactSum(Fold<ExactTotal>),
     DecimalAverage { fold: Fold<ExactTotal>, scale: i8 },
     Extreme { fold: Fold<Least>, is_max: bool },
+    Spread { fold: Fold<CoMoments>, finish: Finish },
 }
 
 impl FrameAggregator {
@@ -54,6 +57,9 @@ impl FrameAggregator {
             ("min" | "max", ..) if is_ordered && takes == gives => {
                 Folds::Extreme { fold: Fold::new(is_sliding), is_max: name == "max" }
             }
+            ("var" | "var_pop" | "stddev" | "stddev_pop", Float64, Float64) => {
+                Folds::Spread { fold: Fold::new(is_sliding), finish: finish(name)? }
+            }
             _ => return None,
         };
         Some(Self { folds, takes: takes.clone(), gives: gives.clone() })
@@ -65,6 +71,7 @@ impl FrameAggregator {
             Folds::Count(fold) | Folds::FloatSum(fold) | Folds::FloatAverage(fold) => fold.unread.push_back(values),
             Folds::ExactSum(fold) | Folds::DecimalAverage { fold, .. } => fold.unread.push_back(values),
             Folds::Extreme { fold, .. } => fold.unread.push_back(values),
+            Folds::Spread { fold, .. } => fold.unread.push_back(values),
         }
     }
 
@@ -77,9 +84,9 @@ impl FrameAggregator {
                 let totals = fold.summarize(frames, &ones)?;
                 Arc::new(Int64Array::new(totals.iter().map(|total| total.count as i64).collect(), None))
             }
-            Folds::FloatSum(fold) => floats(&fold.summarize(frames, &float_totals)?, |total| total.sum),
+            Folds::FloatSum(fold) => floats(&fold.summarize(frames, &float_summaries)?, |total| total.sum),
             Folds::FloatAverage(fold) => {
-                floats(&fold.summarize(frames, &float_totals)?, |total| total.sum / total.count as f64)
+                floats(&fold.summarize(frames, &float_summaries)?, |total| total.sum / total.count as f64)
             }
             Folds::ExactSum(fold) => {
                 let totals = exact_totals(fold, frames, gives)?;
@@ -91,6 +98,9 @@ impl FrameAggregator {
                 let average =
                     |total: &ExactTotal| (total.count > 0).then(|| ratio(total.sum, total.count.into(), *scale));
                 Arc::new(totals.iter().map(average).collect::<Float64Array>())
+            }
+            Folds::Spread { fold, finish } => {
+                Arc::new(fold.summarize(frames, &float_summaries)?.into_iter().map(*finish).collect::<Float64Array>())
             }
             Folds::Extreme { fold, is_max } => {
                 // The greatest number has the least complement.
@@ -192,8 +202,8 @@ impl FrameSummary for Least {
     }
 }
 
-fn float_totals(values: &ArrayRef) -> DfResult<Vec<Total>> {
-    Ok(values.as_primitive::<Float64Type>().values().iter().map(|value| Total { sum: *value, count: 1 }).collect())
+fn float_summaries<S: FloatSummary>(values: &ArrayRef) -> DfResult<Vec<S>> {
+    Ok(values.as_primitive::<Float64Type>().values().iter().map(|value| S::of(*value, *value)).collect())
 }
 
 fn exact_totals(fold: &mut Fold<ExactTotal>, frames: &[Range<usize>], of: &DataType) -> DfResult<Vec<ExactTotal>> {

@@ -11,11 +11,18 @@ use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, ReversedUDAF, Signature,
 };
 
+use super::summaries::{StatePart, Statistic};
 use super::{FloatSummary, FrameSummary, SlidingAccumulator};
 use crate::co_moments::{CoMoments, moment_ratio};
 use crate::collected;
 
-type Finish = fn(CoMoments) -> Option<f64>;
+pub(super) type Finish = fn(CoMoments) -> Option<f64>;
+
+/// The partial states of DataFusion, which stored views have.
+const COVARIANCE_STATE: &[StatePart<CoMoments>] =
+    &[|m| &mut m.count, |m| &mut m.mean_y, |m| &mut m.mean_x, |m| &mut m.xy];
+const REGRESSION_STATE: &[StatePart<CoMoments>] =
+    &[|m| &mut m.count, |m| &mut m.mean_x, |m| &mut m.mean_y, |m| &mut m.xx, |m| &mut m.yy, |m| &mut m.xy];
 
 /// DataFusion's aggregates that need [`with_sliding_frames`].
 pub(crate) const STATISTICS: [&str; 17] = [
@@ -49,6 +56,11 @@ impl FloatSummary for CoMoments {
         let (yy, xx) = (deviation(y), deviation(x));
         Self { count: 1.0, mean_y: y, mean_x: x, yy, xx, xy: yy + xx }
     }
+
+    #[inline]
+    fn add_row(&mut self, y: f64, x: f64) {
+        self.add(x, y);
+    }
 }
 
 impl FrameSummary for CoMoments {
@@ -71,7 +83,7 @@ impl FrameSummary for CoMoments {
     }
 }
 
-fn finish(name: &str) -> Option<Finish> {
+pub(super) fn finish(name: &str) -> Option<Finish> {
     Some(match name {
         "var" | "covar_samp" => |m| moment_ratio(m.xy, m.count - 1.0),
         "var_pop" | "covar_pop" => |m| moment_ratio(m.xy, m.count),
@@ -93,6 +105,19 @@ fn finish(name: &str) -> Option<Finish> {
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct SlidingStatistic {
     plain: Arc<AggregateUDF>,
+}
+
+impl SlidingStatistic {
+    /// Returns the covariances and regressions, for which DataFusion has no accumulator of groups.
+    fn own(&self, args: &AccumulatorArgs) -> Option<Statistic<CoMoments>> {
+        let state = match self.name().split_once('_')?.0 {
+            "covar" => COVARIANCE_STATE,
+            "regr" => REGRESSION_STATE,
+            _ => return None,
+        };
+        let takes_floats = args.expr_fields.iter().all(|field| *field.data_type() == DataType::Float64);
+        Some(Statistic { state, finish: finish(self.name()).filter(|_| takes_floats && !args.is_distinct)? })
+    }
 }
 
 impl AggregateUDFImpl for SlidingStatistic {
@@ -117,7 +142,7 @@ impl AggregateUDFImpl for SlidingStatistic {
     }
 
     fn accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {
-        self.plain.accumulator(args)
+        self.own(&args).map_or_else(|| self.plain.accumulator(args), |own| Ok(own.accumulator()))
     }
 
     fn state_fields(&self, args: StateFieldsArgs) -> DfResult<Vec<FieldRef>> {
@@ -125,11 +150,12 @@ impl AggregateUDFImpl for SlidingStatistic {
     }
 
     fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
-        self.plain.groups_accumulator_supported(args)
+        self.own(&args).is_some() || self.plain.groups_accumulator_supported(args)
     }
 
     fn create_groups_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn GroupsAccumulator>> {
-        collected::groups_accumulator(&self.plain, args)
+        self.own(&args)
+            .map_or_else(|| collected::groups_accumulator(&self.plain, args), |own| Ok(own.groups_accumulator()))
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> DfResult<Box<dyn Accumulator>> {

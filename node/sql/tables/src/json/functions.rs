@@ -136,10 +136,10 @@ impl ScalarUDFImpl for JsonFunction {
             }
             JsonOperation::IsValid => {
                 let is_valid = |text: &str| {
-                    let mut read = JsonParser::new(text.as_bytes());
+                    let mut read = JsonParser::of_text(text);
                     // The parser takes a number at the end of the input for a truncated one.
                     let whole = format!("{text} ");
-                    read.skip().is_ok() || JsonParser::new(whole.as_bytes()).skip().is_ok()
+                    read.skip().is_ok() || JsonParser::of_text(&whole).skip().is_ok()
                 };
                 Arc::new(texts.iter().map(|text| text.map(is_valid)).collect::<arrow::array::BooleanArray>())
             }
@@ -152,7 +152,7 @@ impl ScalarUDFImpl for JsonFunction {
 }
 
 fn refuse_documents(texts: &StringViewArray) -> DfResult<()> {
-    let is_document = |text: &&str| text.starts_with(['{', '[']) && JsonParser::new(text.as_bytes()).skip().is_ok();
+    let is_document = |text: &&str| text.starts_with(['{', '[']) && JsonParser::of_text(text).skip().is_ok();
     texts.iter().flatten().find(is_document).map_or(Ok(()), |text| {
         let what = format!("'{text:.SHOWN_CHARS_MAX$}' may be JSON or a text");
         Err(shoal_arrow::error::external(shoal_types::Error::invalid(
@@ -196,9 +196,8 @@ fn extract_values(texts: &StringViewArray, paths: &StringViewArray, unquoted: bo
         match value {
             None => values.append_null(),
             Some("null") if unquoted => values.append_null(),
-            Some(value) if unquoted && value.starts_with('"') => values.append_value(
-                JsonParser::new(value.as_bytes()).string().map_err(|read_error| no_json(text, &read_error))?,
-            ),
+            Some(value) if unquoted && value.starts_with('"') => values
+                .append_value(JsonParser::of_text(value).string().map_err(|read_error| no_json(text, &read_error))?),
             Some(value) => values.append_value(value),
         }
     }
@@ -268,7 +267,7 @@ fn steps(path: &str) -> DfResult<Vec<PathStep>> {
 fn find_value<'t>(json: &'t str, steps: &[PathStep]) -> Result<Option<&'t str>, JsonReadError> {
     let mut value = json.trim();
     for step in steps {
-        let mut text = JsonParser::new(value.as_bytes());
+        let mut text = JsonParser::of_text(value);
         let next = match (text.peek()?, step) {
             (JsonType::Object, PathStep::Member(wanted)) => member(&mut text, wanted)?,
             // `'$.0'` and `-> '0'` name members too.
@@ -312,7 +311,7 @@ fn items<'t>(text: &mut JsonParser<'t>) -> Result<Vec<&'t str>, JsonReadError> {
 
 fn length(json: &str) -> DfResult<i64> {
     let of = || {
-        let mut text = JsonParser::new(json.as_bytes());
+        let mut text = JsonParser::of_text(json);
         match text.peek()? {
             JsonType::Array => Ok(items(&mut text)?.len() as i64),
             _ => Ok(0),
@@ -324,7 +323,7 @@ fn length(json: &str) -> DfResult<i64> {
 /// Returns the names of an object's members, or `None` for other values.
 fn names(json: &str) -> DfResult<Option<Vec<String>>> {
     let of = || {
-        let mut text = JsonParser::new(json.as_bytes());
+        let mut text = JsonParser::of_text(json);
         if text.peek()? != JsonType::Object {
             return Ok(None);
         }

@@ -38,6 +38,10 @@ impl<'t> JsonParser<'t> {
         Self::with_valid(bytes, "")
     }
 
+    pub(crate) fn of_text(text: &'t str) -> Self {
+        Self::with_valid(text.as_bytes(), text)
+    }
+
     /// Makes a parser that does not check again that `valid`, the start of `bytes`, is UTF-8.
     #[inline]
     pub(crate) fn with_valid(bytes: &'t [u8], valid: &'t str) -> Self {

@@ -95,7 +95,7 @@ pub(crate) struct OpenDelta {
     /// Whether it is a Delta table, which `OPTIMIZE` takes.
     is_delta: bool,
     /// The columns that have one value in each file.
-    constants: PathColumns,
+    pub(super) constants: PathColumns,
     /// For each file, by the index of a stored column.
     fallbacks: Vec<Vec<(usize, Vec<u8>)>>,
     deleted_rows: Vec<Vec<Range<u64>>>,
@@ -266,6 +266,11 @@ impl OpenDelta {
             paths: PathColumns::new(self.constants.fields.clone(), kept.iter().map(values).collect()),
         };
         MeshTable::new(plain, Arc::clone(store), target, true).parquet(&partitions, session, Some(&projection), limit)
+    }
+
+    /// Whether the log says that a file has rows which are not deleted.
+    pub(super) fn has_rows(&self, file: usize) -> bool {
+        self.statistics.has_rows(file)
     }
 
     fn match_files(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<bool>> {

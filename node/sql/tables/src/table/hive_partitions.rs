@@ -97,6 +97,12 @@ impl PathColumns {
         self.text(file).iter().zip(&self.fields).map(value).collect()
     }
 
+    /// Returns each file's value of a column.
+    pub(super) fn values_of(&self, name: &str) -> Option<ArrayRef> {
+        let at = self.fields.iter().position(|field| field.name() == name)?;
+        column(self.values.iter().map(|file| &file[at]), &self.fields[at]).ok()
+    }
+
     /// Returns for each file whether it may match the filters, judging by its path alone.
     pub(super) fn match_files(&self, session: &dyn Session, filters: &[Expr]) -> DfResult<Vec<bool>> {
         let mut wanted = vec![true; self.values.len()];

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use arrow::array::{Array, make_comparator};
+use arrow::compute::SortOptions;
 use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{Result as DfResult, ScalarValue, Statistics, internal_err};
@@ -22,7 +24,7 @@ use shoal_arrow::schema_codec::decode_schema;
 use super::group::{Split, partitions, scan_bytes, stable_partitions};
 use super::parquet::leading_groups::{cutoffs, group_bounds};
 use super::parquet::{INT96_READ_AS, SanitizingReaderFactory, footer};
-use super::{OpenTable, ScanFormat, TableSnapshot};
+use super::{OpenTable, PathColumns, ScanFormat, TableSnapshot};
 use crate::json::NewMembers;
 use crate::scan::{RecordScan, RecordScanExec, RejectOutput, ScanSlice};
 use crate::snapshot::{STORE_URL, SnapshotStore};
@@ -77,7 +79,7 @@ impl MeshTable {
     pub fn near_parquet_bytes(&self) -> Option<u64> {
         let is_near = !self.table.snapshots.iter().any(|snapshot| snapshot.is_remote());
         let is_parquet = matches!(self.table.scan_format, ScanFormat::Parquet { .. });
-        (is_near && is_parquet).then(|| self.table.splits.iter().map(Split::bytes).sum())
+        (is_near && is_parquet).then(|| self.bytes())
     }
 
     /// Returns the number of rows, if the table is Parquet or Delta and none of its files is remote.
@@ -122,6 +124,40 @@ impl MeshTable {
             return Ok(vec![true; self.table.snapshots.len() + self.skipped]);
         }
         self.table.paths.match_files(session, filters)
+    }
+
+    pub fn file_count(&self) -> usize {
+        self.table.snapshots.len()
+    }
+
+    /// Returns the stored bytes of its files.
+    pub fn bytes(&self) -> u64 {
+        self.table.splits.iter().map(Split::bytes).sum()
+    }
+
+    pub fn has_partition_columns(&self) -> bool {
+        !self.partition_columns().fields.is_empty()
+    }
+
+    /// Whether a column has one value in each file, so that a filter on it rules out files.
+    pub fn is_partition_column(&self, column: usize) -> bool {
+        self.partition_columns().fields.iter().any(|field| field.name() == self.table.schema.field(column).name())
+    }
+
+    /// Returns the greatest or least value of a partition column among the files that the log knows to have rows.
+    pub fn outermost_partition(&self, column: usize, is_max: bool) -> Option<ScalarValue> {
+        let ScanFormat::Delta(delta) = &self.table.scan_format else { return None };
+        let values = delta.constants.values_of(self.table.schema.field(column).name())?;
+        let files = (0..values.len()).filter(|file| values.is_valid(*file) && delta.has_rows(*file));
+        let order = make_comparator(&values, &values, SortOptions { descending: is_max, nulls_first: false }).ok()?;
+        ScalarValue::try_from_array(&values, files.min_by(|one, other| order(*one, *other))?).ok()
+    }
+
+    fn partition_columns(&self) -> &PathColumns {
+        match &self.table.scan_format {
+            ScanFormat::Delta(delta) => &delta.constants,
+            _ => &self.table.paths,
+        }
     }
 
     /// Whether its scans skip the records that do not fit.

@@ -68,9 +68,11 @@ impl Catalog<'_> {
                 };
                 let wanted = needs.relations.iter().filter(|(_, filter)| is_chosen(filter));
                 let needs_keys = needs.keyed.iter().any(is_chosen);
+                let is_named = wanted.clone().any(|(_, filter)| filter.names.is_some() || filter.oids.is_some());
                 let Some(detail) = wanted.map(|(detail, _)| *detail).max() else { continue };
                 described.push(async move {
-                    let (details, kind) = (Box::pin(self.details(&folder, &found, detail)).await?, found.kind());
+                    let (details, kind) =
+                        (Box::pin(self.details(&folder, &found, detail, is_named)).await?, found.kind());
                     let may_write = kind == RelationKind::Table && self.may_write(schema);
                     let has_keys = needs_keys && kind == RelationKind::Table;
                     let keys = if has_keys { Box::pin(self.keys_of(&folder)).await? } else { Vec::new() };

@@ -9,6 +9,7 @@ use datafusion::common::cast::as_boolean_array;
 use datafusion::common::{DataFusionError, Result as DfResult};
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::functions_aggregate::array_agg::ArrayAgg;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr::{GroupsAccumulatorAdapter, PhysicalExpr};
@@ -16,8 +17,11 @@ use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, aggregate_expressions};
 
+use super::best_row::BestRow;
 use super::distinct_count::DistinctCount;
 use super::group_keys::{GroupKeys, KeyLookup};
+use super::joined_texts::JoinedTexts;
+use super::ordered_values::OrderedValues;
 
 /// A table with more groups counts as full, so that their numbers fit into 32 bits.
 const GROUPS_MAX: usize = 1 << 30;
@@ -187,6 +191,17 @@ impl AggregateCall {
 fn new_accumulator(function: &Arc<AggregateFunctionExpr>) -> DfResult<Box<dyn GroupsAccumulator>> {
     if let Some(count) = DistinctCount::of(function)? {
         return Ok(Box::new(count));
+    }
+    if let Some(row) = BestRow::of(function)? {
+        return Ok(Box::new(row));
+    }
+    if let Some(texts) = JoinedTexts::of(function)? {
+        return Ok(Box::new(texts));
+    }
+    if function.fun().inner().is::<ArrayAgg>()
+        && let Some(values) = OrderedValues::of(function)?
+    {
+        return Ok(Box::new(values));
     }
     if function.groups_accumulator_supported() {
         return function.create_groups_accumulator();

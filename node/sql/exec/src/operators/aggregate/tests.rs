@@ -8,6 +8,10 @@ use arrow::datatypes::{DataType, TimeUnit, UInt8Type};
 use arrow::row::{RowConverter, SortField};
 use datafusion::datasource::MemTable;
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
+use datafusion::functions_aggregate::first_last::last_value_udaf;
+use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
+use datafusion::physical_expr::PhysicalSortExpr;
+use datafusion::physical_expr::aggregate::AggregateExprBuilder;
 use datafusion::physical_plan::{collect, displayable};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use shoal_types::PeerId;
@@ -226,4 +230,50 @@ async fn rows_that_pass_through_give_the_same_results() {
 #[tokio::test]
 async fn groups_that_outgrow_the_memory_are_spilled() {
     check_query("SELECT k, count(*), sum(v) FILTER (WHERE v > 1) FROM rows GROUP BY k", 1 << 40, 1, 1 << 20).await;
+}
+
+/// Order keys with NULLs and NaNs. They end with the value, since the order of partitions decides among ties.
+const ORDERED: &str = "SELECT k % 700, \
+    first_value(t ORDER BY v DESC, t), last_value(v ORDER BY t NULLS FIRST, v) FILTER (WHERE v > 0), \
+    first_value(v ORDER BY CASE v WHEN 3 THEN 'NaN'::DOUBLE ELSE v END DESC) IGNORE NULLS, \
+    first_value([t] ORDER BY [v, k]) FILTER (WHERE k < 300), \
+    array_agg(v ORDER BY t DESC, v), array_agg(v ORDER BY t, v DESC) IGNORE NULLS, \
+    string_agg(DISTINCT t, '' ORDER BY t DESC), length(string_agg(DISTINCT t, ',') FILTER (WHERE v > 3)), \
+    string_agg(t, '; ' ORDER BY v, t) FILTER (WHERE k % 700 > 9) FROM rows GROUP BY 1";
+
+#[tokio::test]
+async fn ordered_aggregates_equal_those_of_datafusion() {
+    check_query(ORDERED, 5_000, 2, usize::MAX).await;
+    let best = "SELECT k, first_value(t ORDER BY v), last_value(v ORDER BY t) IGNORE NULLS FROM rows GROUP BY k";
+    check_query(best, 1 << 40, 2, usize::MAX).await;
+}
+
+#[tokio::test]
+async fn of_rows_with_equal_keys_the_same_one_wins_as_in_datafusion() {
+    let calls =
+        "first_value(t ORDER BY v), last_value(t ORDER BY v), last_value(t), any_value(v), array_agg(t ORDER BY v)";
+    check_query(&format!("SELECT k % 9, {calls} FROM rows GROUP BY 1"), 5_000, 1, usize::MAX).await;
+}
+
+#[tokio::test]
+async fn ordered_aggregates_that_outgrow_the_memory_are_spilled() {
+    let sql = "SELECT k, last_value(v ORDER BY v), first_value(k ORDER BY v DESC) FROM rows GROUP BY k";
+    check_query(sql, 1 << 40, 1, 4 << 20).await;
+}
+
+#[test]
+fn the_best_rows_take_memory_for_each_group_and_not_for_each_row() {
+    let rows = RecordBatch::try_from_iter([("v", numbers(1, 1, |_| None))]).unwrap();
+    let column = Arc::new(Column::new("v", 0)) as Arc<dyn PhysicalExpr>;
+    let call = AggregateExprBuilder::new(last_value_udaf(), vec![Arc::clone(&column)])
+        .order_by(vec![PhysicalSortExpr::new_default(column)])
+        .schema(rows.schema())
+        .alias("last");
+    let mut best = best_row::BestRow::of(&call.build().unwrap()).unwrap().unwrap();
+    for batch in 0..1_000 {
+        let ascending: ArrayRef = Arc::new(Int64Array::from_iter_values(batch * 4..batch * 4 + 4));
+        best.update_batch(&[Arc::clone(&ascending), ascending], &[0, 1, 0, 1], None, 2).unwrap();
+        assert!(best.size() < 1_000);
+    }
+    assert_eq!(best.evaluate(EmitTo::All).unwrap().as_ref(), &Int64Array::from(vec![3_998, 3_999]));
 }

@@ -13,6 +13,7 @@ use tokio::task::coop::consume_budget;
 use super::HashJoin;
 use super::key_index::FoundKeys;
 use super::row_pairs::{NO_ROW, RowPairs};
+use super::search::Search;
 use super::table::{JoinTable, KeyRows};
 use crate::exchange::{gather_batches, row_bytes, without_waste};
 
@@ -66,6 +67,8 @@ struct ProbedBatch<'a> {
     table: &'a JoinTable,
     batch: &'a RecordBatch,
     found: FoundKeys,
+    /// It takes the place of `found` in a join without an equality.
+    search: Option<Search<'a>>,
     /// The next of the found rows, and the next of its build rows.
     next_found: usize,
     next_match: usize,
@@ -77,9 +80,20 @@ struct ProbedBatch<'a> {
 
 impl<'a> ProbedBatch<'a> {
     fn new(join: &'a HashJoin, table: &'a JoinTable, batch: &'a RecordBatch) -> DfResult<Self> {
-        let found = table.find(join, batch)?;
+        let (found, search) = (table.find(join, batch)?, table.search(join, batch)?);
         let rows_max = batch_rows(table.row_bytes + row_bytes(batch) / batch.num_rows().max(1));
-        Ok(Self { join, table, batch, found, next_found: 0, next_match: 0, next_row: 0, rows_max, has_ended: false })
+        Ok(Self {
+            join,
+            table,
+            batch,
+            found,
+            search,
+            next_found: 0,
+            next_match: 0,
+            next_row: 0,
+            rows_max,
+            has_ended: false,
+        })
     }
 
     /// Returns the next rows of the output, which may be none, and marks the `matched` build rows.
@@ -89,9 +103,14 @@ impl<'a> ProbedBatch<'a> {
             return Ok(None);
         }
         let join_type = self.join.join_type;
-        let pairs = match join_type {
+        let pairs = match (&mut self.search, join_type) {
+            (Some(search), _) => {
+                let candidates = search.next_pairs(self.rows_max);
+                self.has_ended = search.has_ended();
+                self.passing(candidates)?
+            }
             // One match tells all that there is to know.
-            LeftSemi | LeftAnti | LeftMark | RightSemi | RightAnti | RightMark if self.join.filter.is_none() => {
+            (_, LeftSemi | LeftAnti | LeftMark | RightSemi | RightAnti | RightMark) if self.join.filter.is_none() => {
                 self.first_matches(matched)
             }
             _ => {

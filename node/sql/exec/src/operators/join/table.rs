@@ -6,7 +6,7 @@ use arrow::array::{ArrayRef, RecordBatch, UInt32Array, new_empty_array};
 use arrow::buffer::BooleanBuffer;
 use arrow::compute::kernels::cmp::eq;
 use arrow::compute::{cast, concat, take};
-use datafusion::common::{Result as DfResult, internal_datafusion_err, internal_err, resources_err};
+use datafusion::common::{JoinType, Result as DfResult, internal_datafusion_err, internal_err, resources_err};
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
@@ -18,6 +18,7 @@ use super::HashJoin;
 use super::build_column::BuildColumn;
 use super::key_codes::KeyCoder;
 use super::key_index::{FoundKeys, KeyIndex};
+use super::search::{Search, SearchIndex};
 use crate::exchange::{row_bytes, value_bytes, without_waste};
 use crate::operators::aggregate::key_column::stored_type;
 
@@ -44,6 +45,8 @@ pub struct JoinTable {
     /// The mean size of a row in `columns`.
     pub(super) row_bytes: usize,
     keys: IndexedKeys,
+    /// It replaces `keys`, which is then empty.
+    search: Option<SearchIndex>,
     _memory: MemoryReservation,
 }
 
@@ -77,7 +80,7 @@ impl JoinTable {
         let (mut key_parts, mut parts) = (vec![Vec::new(); join.build_keys.len()], vec![Vec::new(); read.len()]);
         let mut rows = 0;
         while let Some(batch) = input.try_next().await? {
-            memory.try_grow(table_bytes(&batch))?;
+            memory.try_grow(table_bytes(&batch) + batch.num_rows() * join.index_row_bytes())?;
             rows += batch.num_rows();
             for (parts, key) in key_parts.iter_mut().zip(stored_keys(&join.build_keys, &batch)?) {
                 parts.push(without_waste(key));
@@ -93,10 +96,13 @@ impl JoinTable {
         for (parts, at) in parts.into_iter().zip(read) {
             columns[at] = Some(joined(parts)?.unwrap_or_else(|| new_empty_array(fields[at].data_type())));
         }
-        let keys = key_parts.into_iter().filter_map(|parts| joined(parts).transpose()).collect::<DfResult<_>>()?;
+        let mut keys: Vec<_> =
+            key_parts.into_iter().filter_map(|parts| joined(parts).transpose()).collect::<DfResult<_>>()?;
         let row_bytes = columns.iter().flatten().map(|column| value_bytes(column)).sum::<usize>() / rows.max(1);
         let columns = columns.into_iter().map(|column| column.map(BuildColumn::new)).collect();
-        Ok(Self { columns, rows, row_bytes, keys: IndexedKeys::new(keys)?, _memory: memory })
+        let is_searched = !join.searched.is_empty() && !keys.is_empty();
+        let search = is_searched.then(|| SearchIndex::new(&std::mem::take(&mut keys), &join.searched)).transpose()?;
+        Ok(Self { columns, rows, row_bytes, keys: IndexedKeys::new(keys)?, search, _memory: memory })
     }
 
     pub(super) fn column(&self, index: usize) -> DfResult<&BuildColumn> {
@@ -108,9 +114,19 @@ impl JoinTable {
         &self.keys.rows
     }
 
+    /// Begins the search for the matches of a probe batch, in a join without an equality.
+    pub(super) fn search(&self, join: &HashJoin, batch: &RecordBatch) -> DfResult<Option<Search<'_>>> {
+        use JoinType::{RightAnti, RightMark, RightSemi};
+        let needs_one = join.filter.is_none() && matches!(join.join_type, RightSemi | RightAnti | RightMark);
+        let search = |index| {
+            SearchIndex::search(index, &stored_keys(&join.probe_keys, batch)?, if needs_one { 1 } else { usize::MAX })
+        };
+        self.search.as_ref().map(search).transpose()
+    }
+
     /// Finds the rows of a probe batch whose keys the table has.
     pub(super) fn find(&self, join: &HashJoin, batch: &RecordBatch) -> DfResult<FoundKeys> {
-        if self.rows == 0 {
+        if self.rows == 0 || self.search.is_some() {
             return Ok(FoundKeys::default());
         }
         let keys = stored_keys(&join.probe_keys, batch)?;

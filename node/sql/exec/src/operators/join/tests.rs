@@ -10,8 +10,9 @@ use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::{BinaryExpr, Column};
-use datafusion::physical_plan::joins::{HashJoinExecBuilder, PartitionMode};
+use datafusion::physical_plan::joins::{HashJoinExecBuilder, NestedLoopJoinExec, PartitionMode};
 use futures::{StreamExt, TryStreamExt};
+use shoal_arrow::cancellation::Cancellation;
 use shoal_types::PeerId;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -195,4 +196,101 @@ async fn a_long_text_with_many_matches_makes_no_large_batch() {
 #[tokio::test]
 async fn rows_without_a_match_carry_no_text() {
     assert!(batch_bytes_beside_a_long_text(Some, JoinType::Right).await.iter().sum::<usize>() < 600_000);
+}
+
+/// Builds a filter from terms such as `b1 <= p2`, which compares column 1 of the build side with column 2 of the probe side.
+fn comparison_filter(condition: &str, sides: &[Arc<dyn ExecutionPlan>; 2]) -> JoinFilter {
+    let columns = [JoinSide::Left, JoinSide::Right].map(|side| [0, 1, 2].map(|index| ColumnIndex { index, side }));
+    let fields: Vec<_> = sides.iter().flat_map(|side| side.schema().fields().to_vec()).collect();
+    let column = |name: &str| {
+        let at = name[1..].parse::<usize>().unwrap() + if name.starts_with('p') { 3 } else { 0 };
+        Arc::new(Column::new(name, at)) as Arc<dyn PhysicalExpr>
+    };
+    let join = |left, operator, right| Arc::new(BinaryExpr::new(left, operator, right)) as Arc<dyn PhysicalExpr>;
+    let term = |text: &str| {
+        let words: Vec<_> = text.split(' ').collect();
+        let operators = [Operator::Eq, Operator::NotEq, Operator::Lt, Operator::LtEq, Operator::Gt, Operator::GtEq];
+        join(column(words[0]), operators.into_iter().find(|it| it.to_string() == words[1]).unwrap(), column(words[2]))
+    };
+    let all =
+        |text: &str| text.split(" and ").map(term).reduce(|left, right| join(left, Operator::And, right)).unwrap();
+    let any = condition.split(" or ").map(all).reduce(|left, right| join(left, Operator::Or, right)).unwrap();
+    JoinFilter::new(any, columns.concat(), Arc::new(Schema::new(fields)))
+}
+
+/// Returns rows with their numbers, and two values of one type with NULLs and ties. Floats also have NaN and infinity.
+fn side_of_pairs(rows: i64, seed: u64, of: &DataType) -> Arc<dyn ExecutionPlan> {
+    let values = |column: u64| {
+        let random = |row: i64| xxh3_64_with_seed(&row.to_le_bytes(), seed * 2 + column) % 45;
+        let text = |row| match random(row) {
+            0..3 => None,
+            3 if of.is_floating() => Some("NaN".to_owned()),
+            4 if of.is_floating() => Some("-inf".to_owned()),
+            number => Some((number as i64 - if of.is_unsigned_integer() { 0 } else { 20 }).to_string()),
+        };
+        let texts: StringViewArray = (0..rows).map(text).collect();
+        cast(&cast(&texts, if of.is_temporal() { &DataType::Int32 } else { of }).unwrap(), of).unwrap()
+    };
+    let numbers: ArrayRef = Arc::new(Int64Array::from_iter_values(0..rows));
+    let columns = [("c0", numbers, true), ("c1", values(0), true), ("c2", values(1), true)];
+    let all = RecordBatch::try_from_iter_with_nullable(columns).unwrap();
+    let batches =
+        vec![all.slice(0, all.num_rows() / 3), all.slice(all.num_rows() / 3, all.num_rows() - all.num_rows() / 3)];
+    MemorySourceConfig::try_new_exec(&[batches], all.schema(), None).unwrap()
+}
+
+async fn check_search(sides: &[Arc<dyn ExecutionPlan>; 2], condition: &str, join_type: JoinType, memory_bytes: u64) {
+    let planned = || {
+        let [build, probe] = sides.clone();
+        Arc::new(
+            NestedLoopJoinExec::try_new(build, probe, Some(comparison_filter(condition, sides)), &join_type, None)
+                .unwrap(),
+        )
+    };
+    let run = async |plan: Arc<dyn ExecutionPlan>| {
+        let batches: Vec<_> = plan.execute(0, Arc::default()).unwrap().try_collect().await.unwrap();
+        let mut lines = lines(&plan.schema(), &batches);
+        lines.sort();
+        lines
+    };
+    let own = with_search_joins(planned(), memory_bytes, &Cancellation::default()).unwrap();
+    assert_eq!(own.name(), "SearchJoinExec", "{condition}");
+    assert!(run(own).await == run(planned()).await, "{join_type} on {condition}: {:?}", sides[0].schema());
+}
+
+#[tokio::test]
+async fn joins_without_an_equality_have_the_rows_of_a_nested_loop() {
+    use DataType::*;
+    let conditions = [
+        "b1 <= p1 and b2 >= p1",
+        "b1 > p1 and p2 > b1",
+        "b1 < p1 and b2 < p2 and b0 != p0",
+        "p1 >= b2",
+        "b1 = p1 or p2 = b2",
+        "b1 = p2 and b0 < p0 or b2 < p1 and b1 > p1 or b0 = p0",
+    ];
+    let types = [Int16, UInt64, Float64, Utf8, Decimal128(30, 2), Date32, Utf8View];
+    let cases = conditions.iter().flat_map(|condition| JOIN_TYPES.map(|join_type| (condition, join_type)));
+    for (seed, (condition, join_type)) in cases.enumerate() {
+        let (of, [build, probe]) = (&types[seed % types.len()], if seed % 3 == 0 { [300, 9] } else { [40, 25] });
+        let sides = [side_of_pairs(build, seed as u64, of), side_of_pairs(probe, 1_000 + seed as u64, of)];
+        check_search(&sides, condition, join_type, 1 << 30).await;
+    }
+}
+
+#[tokio::test]
+async fn a_search_takes_empty_sides_many_matches_and_too_many_rows() {
+    for (build, probe, memory_bytes) in [(0, 9, 1 << 30), (9, 0, 1 << 30), (50, 9, 100)] {
+        let sides = [build, probe].map(|rows| side_of_pairs(rows, 1, &DataType::Int64));
+        for join_type in JOIN_TYPES {
+            check_search(&sides, "b1 <= p1 and b2 >= p2", join_type, memory_bytes).await;
+        }
+    }
+    check_search(
+        &[9_000, 2].map(|rows| side_of_pairs(rows, 1, &DataType::Int64)),
+        "b0 >= p0",
+        JoinType::Right,
+        1 << 30,
+    )
+    .await;
 }

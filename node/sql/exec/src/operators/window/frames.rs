@@ -24,6 +24,11 @@ pub enum FrameEdge {
     PeersStart,
     /// The place before the row at this offset. `Row(1)` is behind the current row.
     Row(isize),
+    /// The place before the first row whose order key is at this distance or beyond it. For an end, only beyond it.
+    Range {
+        distance: i64,
+        is_end: bool,
+    },
     PeersEnd,
     PartitionEnd,
 }
@@ -35,6 +40,8 @@ pub(super) struct RowPlaces {
     pub partitions: Vec<Range<usize>>,
     /// The peers of each row; empty if no function needs them.
     pub peers: Vec<Range<usize>>,
+    /// Where each row has the edges of the kind [`FrameEdge::Range`].
+    pub ranges: Vec<(FrameEdge, Vec<usize>)>,
 }
 
 impl RowPlaces {
@@ -52,6 +59,9 @@ impl RowPlaces {
             FrameEdge::PartitionEnd => self.partitions.iter().map(|partition| partition.end).collect(),
             FrameEdge::PeersStart => self.peers.iter().map(|peers| peers.start).collect(),
             FrameEdge::PeersEnd => self.peers.iter().map(|peers| peers.end).collect(),
+            FrameEdge::Range { .. } => {
+                self.ranges.iter().find(|(its, _)| *its == edge).map(|(_, rows)| rows.clone()).unwrap_or_default()
+            }
             FrameEdge::Row(offset) => {
                 let rows = self.rows.clone().zip(&self.partitions);
                 collect_vectorized(

@@ -134,6 +134,10 @@ impl LogStatistics {
         }
     }
 
+    pub(super) fn has_rows(&self, file: usize) -> bool {
+        self.rows.is_valid(file) && self.rows.value(file) > self.deleted_rows[file]
+    }
+
     fn column(&self, column: &Column) -> Option<&ColumnBounds> {
         self.columns.get(self.schema.index_of(&column.name).ok()?)
     }

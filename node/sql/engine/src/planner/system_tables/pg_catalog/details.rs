@@ -13,8 +13,12 @@ use crate::catalog::{Catalog, CatalogEntry, ViewDefinition};
 use crate::front_end::QueryDerivation;
 use crate::relations::pg_catalog::{Column, Details};
 
+/// A sample has so many files from the start of a folder, and from its end.
+const SAMPLED_FILES: usize = 4;
+
 impl Catalog<'_> {
-    pub(super) async fn details(&self, folder: &str, found: &Found, detail: Detail) -> Result<Details> {
+    /// A folder of files that the client has not named is described by a sample, unless its columns are known.
+    pub(super) async fn details(&self, folder: &str, found: &Found, detail: Detail, is_named: bool) -> Result<Details> {
         let stored = async {
             match self.listed_entry(folder).await? {
                 Some(CatalogEntry::Table(table)) => table_details(folder, &table.snapshot),
@@ -25,7 +29,12 @@ impl Catalog<'_> {
             (_, Detail::Name) | (Found::Files(_), Detail::Definition) => Ok(Details::default()),
             (Found::Table(None), _) => stored.await,
             (Found::Table(Some(version)), _) => self.remembered(folder, *version, stored).await,
-            (Found::Files(version), _) => self.remembered(folder, *version, Box::pin(self.file_details(folder))).await,
+            (Found::Files(version), _) => {
+                let is_known = self.planner.relation_details.0.get(folder).is_some_and(|(known, _)| known == *version);
+                let is_sampled = !is_named && !is_known;
+                let version = if is_sampled { !*version } else { *version };
+                self.remembered(folder, version, Box::pin(self.file_details(folder, is_sampled))).await
+            }
             (Found::Entry(CatalogEntry::Table(table)), _) => table_details(folder, &table.snapshot),
             (Found::Entry(CatalogEntry::View(view, _)), _) => Box::pin(self.view_details(folder, view, detail)).await,
             (Found::Entry(CatalogEntry::Live(live)), _) => {
@@ -50,9 +59,14 @@ impl Catalog<'_> {
         make.await.inspect(|details| cache.insert(folder.to_owned(), (version, details.clone())))
     }
 
-    async fn file_details(&self, folder: &str) -> Result<Details> {
+    async fn file_details(&self, folder: &str, is_sampled: bool) -> Result<Details> {
         let source = QuerySource::sql(&format!("FROM {}", TableName::of_folder(folder).as_sql()));
-        Ok(with_columns(&*self.schema_of(&self.prepare_source(&source).await?).await?))
+        let mut query = self.prepare_source(&source).await?;
+        for table in query.tables.iter_mut().filter(|table| is_sampled && table.delta.is_none()) {
+            let end = table.snapshots.len().saturating_sub(SAMPLED_FILES);
+            table.snapshots.drain(SAMPLED_FILES.min(end)..end);
+        }
+        Ok(with_columns(&*self.schema_of(&query).await?))
     }
 
     async fn view_details(&self, folder: &str, view: &ViewDefinition, detail: Detail) -> Result<Details> {
