@@ -7,6 +7,7 @@
 //! This crate is internal to Shoal and may change in any release.
 
 mod bench_mesh;
+mod breadth;
 pub mod generate;
 mod jobs;
 mod latency;
@@ -48,6 +49,7 @@ pub use bench_mesh::{repeat_while_in_trouble, start_mesh};
   shoal bench tpcds --python venv/bin/python
   shoal bench groupby --python venv/bin/python
   shoal bench weblog --python venv/bin/python --versus polars
+  shoal bench breadth --python venv/bin/python
   shoal bench scale
   shoal bench spark --python venv/bin/python
   shoal bench text --mb 256 --peers 3
@@ -77,6 +79,7 @@ enum Benchmark {
     Groupby(suite::SuiteArgs),
     /// A web log as in ClickBench, windows and skewed joins: first and later runs, beside another engine.
     Weblog(suite::SuiteArgs),
+    Breadth(breadth::BreadthArgs),
     Scale(scale::ScaleArgs),
     Spark(spark::SparkArgs),
     Text(text::TextArgs),
@@ -105,6 +108,7 @@ impl BenchArgs {
                 Benchmark::Tpcds(args) => args.run().await,
                 Benchmark::Groupby(args) => args.run(suite::GROUPBY).await,
                 Benchmark::Weblog(args) => args.run(suite::WEBLOG).await,
+                Benchmark::Breadth(args) => args.run().await,
                 Benchmark::Scale(args) => args.run().await,
                 Benchmark::Spark(args) => args.run().await,
                 Benchmark::Text(args) => args.run().await,

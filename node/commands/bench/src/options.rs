@@ -33,7 +33,7 @@ pub(crate) struct RunOptions {
 pub(crate) struct OutputOptions {
     /// Print the report as JSON.
     #[arg(long)]
-    json: bool,
+    pub(crate) json: bool,
 }
 
 impl PeerOptions {
