@@ -44,7 +44,7 @@ impl LocalFile {
 
     /// The content, if it is text and small enough for a script.
     pub(super) fn script(&self) -> Option<String> {
-        fs::read_to_string(Some(&self.path).filter(|_| self.bytes <= SCRIPT_BYTES_MAX)?).ok()
+        fs::read_to_string((self.bytes <= SCRIPT_BYTES_MAX).then_some(&self.path)?).ok()
     }
 
     pub(super) fn view(&self) -> RunFile {
