@@ -280,6 +280,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "shoal-net",
             "shoal-formats",
             "shoal-engine",
+            "shoal-exec",
             "shoal-remote",
             "shoal-connectors",
             "shoal-runtime",
