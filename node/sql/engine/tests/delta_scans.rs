@@ -247,11 +247,17 @@ async fn a_query_of_many_files_gets_all_that_any_of_its_scans_needs() {
 
 #[tokio::test]
 async fn the_values_of_a_small_table_rule_out_partitions() {
-    let mesh = Mesh::new(2);
-    mesh.sql("CREATE TABLE b.sales PARTITIONED BY (day) AS SELECT value AS id, nullif(value % 8, 0)::INT AS day FROM range(80)").await.unwrap();
-    mesh.sql("CREATE TABLE b.days AS FROM (VALUES (6, true), (7, true), (2, false), (NULL, true)) AS t (day, is_new)")
+    let with_tables = async || {
+        let mesh = Mesh::new(2);
+        mesh.sql("CREATE TABLE b.sales PARTITIONED BY (day) AS SELECT value AS id, nullif(value % 8, 0)::INT AS day FROM range(80)").await.unwrap();
+        mesh.sql(
+            "CREATE TABLE b.days AS FROM (VALUES (6, true), (7, true), (2, false), (NULL, true)) AS t (day, is_new)",
+        )
         .await
         .unwrap();
+        mesh
+    };
+    let mesh = with_tables().await;
     let kept = |name: &String| !name.contains("/day=") || name.contains("/day=6/") || name.contains("/day=7/");
     let new = "(FROM b.days WHERE is_new) AS d";
     let unpruned = [
@@ -267,6 +273,8 @@ async fn the_values_of_a_small_table_rule_out_partitions() {
     for (sql, expected) in unpruned {
         assert_eq!(rows(&mesh, &sql).await, expected, "{sql}");
     }
+    // The peers of the first mesh remember where its files are.
+    let mesh = with_tables().await;
     mesh.names().iter().filter(|name| !kept(name)).for_each(|name| mesh.lose(name));
     assert!(mesh.sql("SELECT sum(id) FROM b.sales").await.is_err());
     let pruned = [

@@ -238,12 +238,14 @@ const ORDERED: &str = "SELECT k % 700, \
     first_value(v ORDER BY CASE v WHEN 3 THEN 'NaN'::DOUBLE ELSE v END DESC) IGNORE NULLS, \
     first_value([t] ORDER BY [v, k]) FILTER (WHERE k < 300), \
     array_agg(v ORDER BY t DESC, v), array_agg(v ORDER BY t, v DESC) IGNORE NULLS, \
-    string_agg(DISTINCT t, '' ORDER BY t DESC), length(string_agg(DISTINCT t, ',') FILTER (WHERE v > 3)), \
     string_agg(t, '; ' ORDER BY v, t) FILTER (WHERE k % 700 > 9) FROM rows GROUP BY 1";
 
 #[tokio::test]
 async fn ordered_aggregates_equal_those_of_datafusion() {
     check_query(ORDERED, 5_000, 2, usize::MAX).await;
+    let distinct =
+        "string_agg(DISTINCT t, '' ORDER BY t DESC), length(string_agg(DISTINCT t, ',') FILTER (WHERE v > 3))";
+    check_query(&format!("SELECT k % 700, {distinct} FROM rows GROUP BY 1"), 5_000, 2, usize::MAX).await;
     let best = "SELECT k, first_value(t ORDER BY v), last_value(v ORDER BY t) IGNORE NULLS FROM rows GROUP BY k";
     check_query(best, 1 << 40, 2, usize::MAX).await;
 }
