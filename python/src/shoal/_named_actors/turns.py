@@ -43,8 +43,8 @@ def main(code: bytes, carried: list[Key], variables: list[str]) -> None:
     printing.replace_standard_streams()
     loading_post.set(context.send_letter)
     modules = scope.Scope({}).__enter__()
-    with guarded_stored_code(variables):
-        load_code(lambda: modules.load(pickle.loads(code)), carried)
+    load_code(lambda: modules.load(pickle.loads(code)), carried)
+    guarded_stored_code(variables).__enter__()
     while length := turns.read(LENGTH.size):
         answers.write(_run_turn(*decode_parts(turns.read(*LENGTH.unpack(length)))))
         answers.flush()

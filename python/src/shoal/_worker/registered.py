@@ -15,9 +15,12 @@ class BatchScope(Scope):
 
     _claimed: frozenset[str] = frozenset()
 
-    def __init__(self, variables: list[str]) -> None:
-        super().__init__({})
+    _guard = guarded_stored_code([])
+
+    def guard(self, variables: list[str]) -> None:
+        """From now on, the code fails if it reads one of these variables, and the peer lacks it."""
         self._guard = guarded_stored_code(variables)
+        self._guard.__enter__()
 
     def __enter__(self) -> Self:
         super().__enter__()
@@ -41,6 +44,8 @@ class BatchScope(Scope):
 
 def restore(wire: Wire, variables: list[str]) -> tuple[Any, BatchScope]:
     """The function or the object, and the scope to call it in."""
-    with BatchScope(variables) as scope:
+    # A module may read a secret that the function does not use, so its import is not guarded.
+    with BatchScope({}) as scope:
         function, args, kwargs = scope.load(wire)
+        scope.guard(variables)
         return function(*args, **kwargs) if isinstance(function, type) else function, scope
