@@ -139,11 +139,6 @@ impl OpenFile {
         OPEN_FILE.replace(file);
     }
 
-    #[inline]
-    pub(crate) fn is_set() -> bool {
-        OPEN_FILE.with_borrow(Option::is_some)
-    }
-
     pub(crate) fn get() -> Option<Self> {
         OPEN_FILE.with_borrow(Clone::clone)
     }

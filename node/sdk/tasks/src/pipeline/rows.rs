@@ -6,15 +6,10 @@ use std::rc::Rc;
 
 use shoal_types::Result;
 
-use super::context::{OpenFile, TaskContext};
+use super::context::TaskContext;
 use crate::Value;
-use crate::cancellation::is_cancelled;
 use crate::encoding::{decode, encode};
 use crate::run::{Run, RunReader};
-
-/// A fold reads so many rows at once, unless a row is larger than this or owns memory.
-const FOLDED_ROWS: usize = 128;
-const PLAIN_ROW_BYTES_MAX: usize = 256;
 
 /// An iterator over the rows of one partition, or over the values of one key.
 ///
@@ -69,25 +64,6 @@ impl<T: 'static> Rows<T> {
     /// Appends `count` rows to the batch, or fewer if they end.
     pub(crate) fn read_batch(&mut self, batch: &mut Vec<T>, count: usize) {
         self.0.read_batch(batch, count);
-    }
-
-    /// Like [`Iterator::fold`]. Reading plain rows in batches saves an indirect call for each.
-    pub(crate) fn fold_in_batches<A>(mut self, mut state: A, add: impl Fn(A, T) -> A) -> A {
-        let is_plain = !std::mem::needs_drop::<T>() && size_of::<T>() <= PLAIN_ROW_BYTES_MAX;
-        let mut batch = Vec::new();
-        while let Some(row) = self.next() {
-            state = add(state, row);
-            // A failure names the line that a file's reader has reached.
-            if is_plain && !OpenFile::is_set() {
-                self.read_batch(&mut batch, FOLDED_ROWS);
-                let is_last = batch.len() < FOLDED_ROWS;
-                state = batch.drain(..).take_while(|_| !is_cancelled()).fold(state, &add);
-                if is_last {
-                    break;
-                }
-            }
-        }
-        state
     }
 }
 

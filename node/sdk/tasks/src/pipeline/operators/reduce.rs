@@ -14,7 +14,7 @@ impl<T: 'static> Dataset<T> {
         initial: impl Fn() -> A + Send + Sync + 'static,
         add: impl Fn(A, T) -> A + Send + Sync + 'static,
     ) -> Dataset<A> {
-        let fold = move |rows: Rows<T>| rows.fold_in_batches(initial(), &add);
+        let fold = move |rows: Rows<T>| rows.fold(initial(), &add);
         self.then("fold", fold, |rows, fold, _| Rows::new(once(fold(rows))))
     }
 
@@ -31,7 +31,7 @@ impl<T: Value> Dataset<T> {
     /// `reduce` must be associative. It gets the earlier value first, so it need not be commutative.
     #[track_caller]
     pub fn reduce(self, reduce: impl Fn(T, T) -> T + Send + Sync + 'static) -> Self {
-        self.summarize("reduce", move |mut rows| rows.next().map(|first| rows.fold_in_batches(first, &reduce)))
+        self.summarize("reduce", move |rows| rows.reduce(&reduce))
     }
 
     /// The first `count` rows. Partitions run in their order, and the stage ends once it has given that many.
