@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import decimal
 import importlib
 import os
 import sys
@@ -85,6 +86,29 @@ def test_an_import_may_not_take_the_default_either(workers: shoal.Mesh, write: W
     )
     module = importlib.import_module("rounding")
     assert "TAX_RATE" in str(workers.submit(lambda: module.ONE).exception())
+
+
+def test_stored_code_keeps_a_value_from_a_variable_and_refuses_a_side_effect_of_it(workers: shoal.Mesh, write: Write):
+    reading = "import decimal, os\ndef read(): return int(os.getenv('TAX_RATE', 5))\nRATE = read()\n"
+    write(
+        {"kept.py": reading + "decimal.getcontext().prec = 20", "lost.py": reading + "decimal.getcontext().prec = RATE"}
+    )
+    with decimal.localcontext():
+        kept, lost = importlib.import_module("kept"), importlib.import_module("lost")
+
+    def check(module, name):
+        class Till:
+            def rate(self):
+                return module.RATE
+
+        workers.register(lambda: module.RATE, name, parameters=[], returns=int)
+        yield lambda: workers.sql(f"SELECT {name}()").rows()[0][0]
+        yield lambda: workers.named_actor(Till, f"environment/{name}").rate().result()
+
+    assert [read() for read in check(kept, "kept_rate")] == [19, 19]
+    for read in check(lost, "lost_rate"):
+        with pytest.raises(shoal.Error, match="reads the environment variable TAX_RATE"):
+            read()
 
 
 @pytest.mark.usefixtures("folder")

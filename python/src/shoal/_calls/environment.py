@@ -7,11 +7,13 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from .._error import Error
+from .._pickling.top_level import behind_effects
 from .._worker import environment
 from .._worker.control import THREADS_VARS
 from .._worker.environment import Environment
 
 if TYPE_CHECKING:
+    from .._pickling.sources import Bundle
     from .._session import Session
 
 #: The names of variables to send, or variables with their values.
@@ -52,6 +54,11 @@ def environment_for(session: Session, *, is_reused: bool = False) -> Environment
     return {"values": values, "others": sorted(environment.withheld if session._nesting else own)}
 
 
-def variables_mentioned_in(pickled: bytes) -> list[str]:
-    """The names of the program's variables that stored code may read."""
-    return sorted(name for name in os.environ if name not in _OF_WORKER and os.fsencode(name) in pickled)
+def guarded_variables(pickled: bytes, bundle: Bundle | None) -> tuple[list[str], list[str]]:
+    """The names of the program's variables that stored code must not miss: on import, and in calls.
+
+    A module's variables keep the values that they had in the program, so only an import's side effects can differ.
+    """
+    in_calls = sorted(name for name in os.environ if name not in _OF_WORKER and os.fsencode(name) in pickled)
+    effects = behind_effects([its for version in bundle.versions for its in version.statements]) if bundle else ""
+    return [name for name in in_calls if repr(name) in effects], in_calls

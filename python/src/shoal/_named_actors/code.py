@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 import cloudpickle
 
-from .._calls.environment import variables_mentioned_in
+from .._calls.environment import guarded_variables
 from .._error import Error
 from .._pickling.blobs import RecentBlobs
 from .._pickling.packed import bytes_of
@@ -60,7 +60,7 @@ if "SHOAL_CACHE" in os.environ:
 add_user_packages()
 from shoal._named_actors.turns import main
 
-main(__loader__.get_data("class.pickle"), {carried!r}, {variables!r})
+main(__loader__.get_data("class.pickle"), {carried!r}, *{variables!r})
 """
 
 
@@ -101,7 +101,9 @@ def pack_class(cls: type, threads: int, carried: tuple[type, ...] = ()) -> Code:
         wire = bytes_of(packed.body), tuple(map(bytes_of, packed.buffers)), inputs, bundle and _sources(bundle), None
         keys = [] if named is None else sorted(packer.classes.keys() - named.keys())
         pickled, version = pickle.dumps(wire, pickle.HIGHEST_PROTOCOL), "{}.{}".format(*sys.version_info)
-        main = _MAIN.format(version=version, threads=threads, carried=keys, variables=variables_mentioned_in(pickled))
+        main = _MAIN.format(
+            version=version, threads=threads, carried=keys, variables=guarded_variables(pickled, bundle)
+        )
         return Code(pickled, main.encode(), packer.classes)
 
 

@@ -35,7 +35,7 @@ PRINTED_LETTERS_MAX = 4096
 COMPARED_STATE_BYTES_MAX = 16 << 10
 
 
-def main(code: bytes, carried: list[Key], variables: list[str]) -> None:
+def main(code: bytes, carried: list[Key], on_import: list[str], in_calls: list[str]) -> None:
     # What a method prints must not get among the answers, and it must not read the turns.
     turns, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
@@ -43,8 +43,9 @@ def main(code: bytes, carried: list[Key], variables: list[str]) -> None:
     printing.replace_standard_streams()
     loading_post.set(context.send_letter)
     modules = scope.Scope({}).__enter__()
-    load_code(lambda: modules.load(pickle.loads(code)), carried)
-    guarded_stored_code(variables).__enter__()
+    with guarded_stored_code(on_import):
+        load_code(lambda: modules.load(pickle.loads(code)), carried)
+    guarded_stored_code(in_calls).__enter__()
     while length := turns.read(LENGTH.size):
         answers.write(_run_turn(*decode_parts(turns.read(*LENGTH.unpack(length)))))
         answers.flush()

@@ -28,6 +28,8 @@ class Statement(NamedTuple):
     names: frozenset[str]
     #: Whether it is there for a side effect, such as a library's setting, and not only to define a variable.
     has_effect: bool
+    #: The variables, functions and classes that it binds.
+    binds: frozenset[str]
 
 
 def statements_of(tree: ast.Module) -> list[Statement]:
@@ -37,6 +39,7 @@ def statements_of(tree: ast.Module) -> list[Statement]:
             ast.dump(its),
             frozenset(_mentioned(its)),
             any(map(_has_effect, _outside_definitions([its]))),
+            frozenset(_bound_names(its)),
         )
         for its in _imported_part(tree.body)
     ]
@@ -51,6 +54,18 @@ def run_by_import(modules: list[list[Statement]]) -> list[str]:
         names.update(*(its.names for its in reached))
     unused = set(map(id, waiting))
     return ["\n".join(its.syntax for its in module if id(its) not in unused) for module in modules]
+
+
+def behind_effects(statements: list[Statement]) -> str:
+    """The syntax of the statements with side effects, and of those that define what they use."""
+    reached = [its for its in statements if its.has_effect]
+    waiting = [its for its in statements if not its.has_effect]
+    names = {name for its in reached for name in its.names}
+    while new := [its for its in waiting if not names.isdisjoint(its.binds)]:
+        waiting = [its for its in waiting if names.isdisjoint(its.binds)]
+        names.update(*(its.names for its in new))
+        reached += new
+    return "\n".join(its.syntax for its in reached)
 
 
 def handed_out_names(tree: ast.Module) -> frozenset[str] | None:
@@ -100,6 +115,14 @@ def _outside_definitions(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
         yield node
         if not isinstance(node, _DEFINITIONS):
             waiting += ast.iter_child_nodes(node)
+
+
+def _bound_names(statement: ast.stmt) -> Iterator[str]:
+    for node in _outside_definitions([statement]):
+        if isinstance(node, _DEFINITIONS):
+            yield node.name
+        elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
+            yield node.id
 
 
 def _has_effect(node: ast.AST) -> bool:

@@ -15,7 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from .._calls.environment import variables_mentioned_in
+from .._calls.environment import guarded_variables
 from .._error import Error
 from .._pickling.blobs import RecentBlobs
 from .._pickling.packed import Packed
@@ -54,7 +54,7 @@ for name, text in loader.items():
     module = sys.modules[__name__ + "." + name] = types.ModuleType(__name__ + "." + name)
     module.__package__ = __name__
     exec(compile(text, "<worker>", "exec"), vars(module))
-handler, __shoal_context__ = module.restore(wire, variables)
+handler, __shoal_context__ = module.restore(wire, *variables)
 """
 
 
@@ -126,7 +126,7 @@ def _checked_pickle(packed: Packed, secrets: SecretFinder | None) -> bytes:
         raise Error("a function of SQL cannot refer to a future", _HINT)
     loader = {name: (Path(__file__).parent.with_name("_worker") / f"{name}.py").read_bytes() for name in _LOADER}
     wire = packed.inline()
-    pickled = zlib.compress(pickle.dumps((loader, wire, variables_mentioned_in(pickle.dumps(wire)))))
+    pickled = zlib.compress(pickle.dumps((loader, wire, guarded_variables(pickle.dumps(wire), packed.bundle))))
     if len(pickled) > PICKLE_BYTES_MAX:
         raise Error(f"the function and its values have {len(pickled)} bytes; the limit is {PICKLE_BYTES_MAX}", _HINT)
     if secrets and (secret := secrets.find(packed)):

@@ -42,10 +42,10 @@ class BatchScope(Scope):
         self._guard.__exit__()
 
 
-def restore(wire: Wire, variables: list[str]) -> tuple[Any, BatchScope]:
+def restore(wire: Wire, on_import: list[str], in_calls: list[str]) -> tuple[Any, BatchScope]:
     """The function or the object, and the scope to call it in."""
-    # A module may read a secret that the function does not use, so its import is not guarded.
     with BatchScope({}) as scope:
-        function, args, kwargs = scope.load(wire)
-        scope.guard(variables)
+        with guarded_stored_code(on_import):
+            function, args, kwargs = scope.load(wire)
+        scope.guard(in_calls)
         return function(*args, **kwargs) if isinstance(function, type) else function, scope

@@ -53,7 +53,7 @@ def main(gateway: str, folder: str, rows: int, runs: int, pattern: str, as_json:
     for number, query in enumerate(queries, 1):
         if result := measure(engines, query, sizes, runs):
             results.append(result)
-            print(f"{number}/{len(queries)} {_row(result)}", file=sys.stderr)
+            print(f"{number}/{len(queries)} {_row(result)}  {result.difference or ''}", file=sys.stderr)
     if as_json:
         missing = {"missing_functions": calls.missing_functions, "missing_signatures": calls.missing_signatures}
         print(json.dumps({"rows": sizes, "runs": runs, "queries": [asdict(its) for its in results], **missing}))
@@ -91,7 +91,7 @@ def measure(engines: Engines, query: Query, sizes: list[int], runs: int) -> Resu
 
 def compare(found: Any, expected: Any) -> str | None:
     """Compares the rows in any order, and numbers within rounding."""
-    ours, theirs = (sorted(map(_plain, its.column(0).to_pylist()), key=_sort_key) for its in (found, expected))
+    ours, theirs = (sorted(_plain_values(its.column(0)), key=_sort_key) for its in (found, expected))
     if len(ours) != len(theirs):
         return f"{len(ours)} rows, and {len(theirs)} in DuckDB"
     return next((f"{a!r:.60}, and {b!r:.60} in DuckDB" for a, b in zip(ours, theirs) if not _is_close(a, b)), None)
@@ -136,6 +136,14 @@ def _row(result: Result) -> str:
         return f"{'failed':>31}  {result.name}"
     ours, theirs = result.mesh_seconds, result.duckdb_seconds
     return f"{ours[1]:8.3f}{theirs[1]:9.3f}{result.ratio:7.2f}{_growth(ours):7.1f}  {result.name}"
+
+
+def _plain_values(column: Any) -> list[Any]:
+    try:
+        return [_plain(its) for its in column.to_pylist()]
+    except (OverflowError, ValueError):
+        # Python has neither years beyond 9999 nor nanoseconds.
+        return list(column.cast(pyarrow.string()).to_pylist())
 
 
 def _plain(value: Any) -> Any:
