@@ -88,7 +88,7 @@ def test_an_import_may_not_take_the_default_either(workers: shoal.Mesh, write: W
     assert "TAX_RATE" in str(workers.submit(lambda: module.ONE).exception())
 
 
-def test_stored_code_keeps_a_value_from_a_variable_and_refuses_a_side_effect_of_it(workers: shoal.Mesh, write: Write):
+def test_stored_code_keeps_a_value_from_a_variable_and_refuses_a_side_effect_of_it(workers, write):
     reading = "import decimal, os\ndef read(): return int(os.getenv('TAX_RATE', 5))\nRATE = read()\n"
     write(
         {"kept.py": reading + "decimal.getcontext().prec = 20", "lost.py": reading + "decimal.getcontext().prec = RATE"}
