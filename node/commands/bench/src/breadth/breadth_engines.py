@@ -1,9 +1,8 @@
 """Runs a query in DuckDB or on a mesh, over the same generated files."""
 
+import http.client
 import json
 import threading
-import urllib.error
-import urllib.request
 from pathlib import Path
 from typing import Any
 
@@ -46,9 +45,8 @@ class Engines:
     """In a query, ``@`` stands for the folder of the files with the chosen number of rows."""
 
     def __init__(self, gateway: str, folder: Path) -> None:
-        self._url = f"http://{gateway.removeprefix('http://')}/v1"
+        self._connection = http.client.HTTPConnection(gateway.removeprefix("http://"), timeout=SECONDS_MAX)
         self._folder = folder
-        self._opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         self._duckdb = duckdb.connect(config={"autoinstall_known_extensions": False})
         self._duckdb.execute("SET enable_progress_bar = false; SET TimeZone = 'UTC'")
 
@@ -61,7 +59,7 @@ class Engines:
                 making = folder / f"making-{name}"
                 self._duckdb.sql(f"COPY ({query.format(rows=rows, groups=rows // 20)}) TO {_literal(making)}")
                 making.rename(folder / name)
-            self._request("PUT", f"objects/{folder.name}/{name}", (folder / name).read_bytes()).close()
+            self._request("PUT", f"objects/{folder.name}/{name}", (folder / name).read_bytes())
 
     def in_duckdb(self, sql: str, rows: int = 0) -> Any:
         timer = threading.Timer(SECONDS_MAX, self._duckdb.interrupt)
@@ -77,18 +75,21 @@ class Engines:
 
     def on_mesh(self, sql: str, rows: int = 0) -> Any:
         body = json.dumps({"sql": sql.replace("'@", f"'rows{rows}/")}).encode()
-        try:
-            with self._request("POST", "sql?no_reuse=true", body) as answer:
-                return pyarrow.ipc.open_stream(answer.read()).read_all()
-        except urllib.error.HTTPError as error:
-            raise QueryError(json.load(error)["error"]["message"]) from None
-        except TimeoutError:
-            raise QueryError(f"no answer within {SECONDS_MAX} s") from None
+        return pyarrow.ipc.open_stream(self._request("POST", "sql?no_reuse=true", body)).read_all()
 
-    def _request(self, method: str, path: str, body: bytes) -> Any:
+    def _request(self, method: str, path: str, body: bytes) -> bytes:
         headers = {"x-shoal": "1", "Accept": "application/vnd.apache.arrow.stream"}
-        request = urllib.request.Request(f"{self._url}/{path}", body, headers, method=method)
-        return self._opener.open(request, timeout=SECONDS_MAX if method == "POST" else None)
+        try:
+            self._connection.request(method, f"/v1/{path}", body, headers)
+            answer = self._connection.getresponse()
+            content = answer.read()
+        except (OSError, http.client.HTTPException) as error:
+            # That cancels the query. The next request connects again.
+            self._connection.close()
+            raise QueryError(f"no answer: {error}") from None
+        if answer.status >= 400:
+            raise QueryError(json.loads(content)["error"]["message"])
+        return content
 
 
 def _literal(path: Path) -> str:

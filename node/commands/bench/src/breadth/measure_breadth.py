@@ -74,7 +74,7 @@ def measure(engines: Engines, query: Query, sizes: list[int], runs: int) -> Resu
         return Result(query.family, query.name, [], [], str(error))
     result = Result(query.family, query.name, [], [], compare(found, expected) if query.is_comparable else None)
     sql = query.sql
-    if expected is not None:
+    if not sql.startswith("COPY"):
         # Only a summary is sent, so that the time is that of computing the values.
         is_nested = any(pyarrow.types.is_nested(its.schema[0].type) for its in (found, expected))
         sql = f"SELECT {'count' if is_nested else 'max'}(v) FROM ({sql})"
