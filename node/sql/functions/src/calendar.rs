@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, Int32Array, Int64Array};
+use arrow::array::{Array, ArrayRef, AsArray, Int32Array, Int64Array, IntervalMonthDayNanoArray};
+use arrow::buffer::NullBuffer;
 use arrow::compute::{DatePart, cast};
 use arrow::datatypes::{DataType, Date32Type, Int64Type, IntervalMonthDayNano, TimeUnit};
 use shoal_arrow::kernels::collect_vectorized;
@@ -116,6 +117,27 @@ pub(crate) fn part_of(values: &ArrayRef, part: DatePart) -> Option<Int32Array> {
         }),
         _ => return None,
     })
+}
+
+/// Adds an interval to each date or timestamp, if none has months, and a date gets only days.
+pub(crate) fn add_intervals(values: &ArrayRef, spans: &IntervalMonthDayNanoArray) -> Option<ArrayRef> {
+    let is_date = *values.data_type() == DataType::Date32;
+    let is_plain = |span: &IntervalMonthDayNano| {
+        let is_whole = if is_date { span.nanoseconds == 0 } else { span.nanoseconds % 1_000 == 0 };
+        (span.months == 0) & (i64::from(span.days).abs() < DAYS_MAX / 2) & is_whole
+    };
+    spans.values().iter().all(is_plain).then_some(())?;
+    let (nulls, spans) = (NullBuffer::union(values.nulls(), spans.nulls()), spans.values());
+    let sums: ArrayRef = if is_date {
+        let days = Days::of(values)?.days;
+        Arc::new(Int32Array::new(days.values().iter().zip(spans).map(|(day, span)| day + span.days).collect(), nulls))
+    } else {
+        let add = |(time, span): (&i64, &IntervalMonthDayNano)| {
+            time + i64::from(span.days) * DAY_US + span.nanoseconds / 1_000
+        };
+        Arc::new(Int64Array::new(near_microseconds(values)?.values().iter().zip(spans).map(add).collect(), nulls))
+    };
+    cast(&sums, values.data_type()).ok()
 }
 
 /// Adds an interval to dates or timestamps, if that has a kernel here. A day beyond its new month becomes the last.

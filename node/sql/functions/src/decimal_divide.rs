@@ -56,7 +56,7 @@ pub(crate) fn ratio(above: i128, below: i128, scale: i8) -> f64 {
     match scaled {
         None => above as f64 / below as f64 / 10_f64.powi(scale.into()),
         Some((above, below)) if above.unsigned_abs().max(below.unsigned_abs()) <= EXACT_MAX => {
-            above as f64 / below as f64
+            above as i64 as f64 / below as i64 as f64
         }
         // Dividing the remainder separately keeps enough precision.
         Some((above, below)) => (above / below) as f64 + (above % below) as f64 / below as f64,

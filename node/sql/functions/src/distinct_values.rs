@@ -98,7 +98,7 @@ fn number_words(
     let (mut words, mut first_rows, mut numbers) = (Vec::new(), Vec::<u32>::new(), Vec::with_capacity(values.len()));
     for row in 0..values.len() {
         let word = if nulls.is_some_and(|nulls| nulls.is_null(row)) { NULL } else { word_of(row) };
-        let mut slot = xxh3_64(&word.to_le_bytes()) as usize % slots.len();
+        let mut slot = (mix(mix(word as u64) ^ (word >> 64) as u64) >> 32) as usize % slots.len();
         while words.get(usize::from(slots[slot])).is_some_and(|other| *other != word) {
             slot = (slot + 1) % slots.len();
         }
@@ -117,6 +117,11 @@ fn number_words(
         numbers.push(u32::from(slots[slot]));
     }
     Some((first_rows.into(), numbers.into()))
+}
+
+#[inline]
+fn mix(word: u64) -> u64 {
+    (word ^ word >> 32).wrapping_mul(0xd6e8_feb8_6659_fd93)
 }
 
 #[cfg(test)]

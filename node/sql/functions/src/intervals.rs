@@ -7,6 +7,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, IntervalMonthDayNanoArray};
+use arrow::buffer::NullBuffer;
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Float64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit};
 use datafusion::common::{DataFusionError, Result as DfResult, exec_err, plan_err};
@@ -104,21 +105,29 @@ fn extremes(args: &[ArrayRef], wanted: Ordering) -> ArrayRef {
 fn scale_all(args: &[ArrayRef], _: &DataType) -> DfResult<ArrayRef> {
     let (intervals, factors) = (intervals_of(&args[0])?, args[1].as_primitive::<Float64Type>());
     let divisors = args.get(2).map(|divisors| divisors.as_primitive::<Float64Type>());
-    let one = |row: usize| -> DfResult<Option<IntervalMonthDayNano>> {
-        if args.iter().any(|arg| arg.is_null(row)) {
-            return Ok(None);
+    let nulls = args.iter().fold(None, |nulls, arg| NullBuffer::union(nulls.as_ref(), arg.nulls()));
+    let one = |row: usize| -> DfResult<IntervalMonthDayNano> {
+        if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
+            return Ok(IntervalMonthDayNano::ZERO);
         }
         let divisor = divisors.map_or(1.0, |divisors| divisors.value(row));
         if divisor == 0.0 {
             return exec_err!("an interval is divided by zero");
         }
-        scale(intervals.value(row), factors.value(row), divisor).map(Some).ok_or_else(too_long)
+        scale(intervals.value(row), factors.value(row), divisor).ok_or_else(too_long)
     };
-    Ok(Arc::new((0..intervals.len()).map(one).collect::<DfResult<IntervalMonthDayNanoArray>>()?))
+    let scaled = (0..intervals.len()).map(one).collect::<DfResult<Vec<_>>>()?;
+    Ok(Arc::new(IntervalMonthDayNanoArray::new(scaled.into(), nulls)))
 }
 
 /// Scales an interval. Fractional months carry into days, and fractional days into nanoseconds.
 fn scale(interval: IntervalMonthDayNano, factor: f64, divisor: f64) -> Option<IntervalMonthDayNano> {
+    if divisor == 1.0
+        && f64::from(factor as i32) == factor
+        && let Some(multiple) = multiply(interval, factor as i32)
+    {
+        return Some(multiple);
+    }
     let months = f64::from(interval.months) * factor / divisor;
     let days = f64::from(interval.days) * factor / divisor + months.fract() * f64::from(DAYS_OF_MONTH);
     // The whole part of the factor is multiplied exactly: a float holds the nanoseconds of 104 days only.
@@ -134,6 +143,10 @@ fn scale(interval: IntervalMonthDayNano, factor: f64, divisor: f64) -> Option<In
     };
     let narrow = |number: f64| (number.abs() <= f64::from(i32::MAX)).then_some(number as i32);
     Some(IntervalMonthDayNano::new(narrow(months)?, narrow(days)?.checked_add(time.days)?, time.nanoseconds))
+}
+
+fn multiply(interval: IntervalMonthDayNano, factor: i32) -> Option<IntervalMonthDayNano> {
+    interval.checked_mul(IntervalMonthDayNano::new(factor, factor, factor.into()))
 }
 
 #[cfg(test)]

@@ -100,7 +100,7 @@ pub use registry::{aggregate_function, register, register_exact_division};
 pub use row_hash::{row_hash, sample_mark};
 pub use shared_operand::{shared_value, with_value};
 pub use size_limit::{limit_all_sizes, with_folding_limit, with_size_limit};
-pub use sliding::FrameAggregator;
+pub use sliding::{FrameAggregator, FrameKind};
 pub use timestamp_casts::{TIMESTAMP_CAST, clamped_nanoseconds, exact_microseconds, expand_timestamp_cast, with_unit};
 pub use wide_decimals::{STORED_QUOTIENT_SCALE, exact_digits, is_quotient, wide_product, wide_quotient};
 pub use window_bounds::{later_by, window_start, window_starts};

@@ -5,6 +5,8 @@
 //! queue of two stacks, whose results depend on the values in the frame alone. A row costs a
 //! constant time on average, whatever the size of the frame.
 
+mod extreme_rows;
+mod fold;
 mod frames;
 mod moments;
 mod percentile;
@@ -12,7 +14,7 @@ mod queue;
 mod shape;
 mod summaries;
 
-pub use frames::FrameAggregator;
+pub use frames::{FrameAggregator, FrameKind};
 pub(crate) use moments::{STATISTICS, with_sliding_frames};
 pub(crate) use percentile::sliding_percentile;
 pub(crate) use shape::functions as shape_functions;

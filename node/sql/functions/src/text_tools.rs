@@ -1,5 +1,6 @@
 //! Functions of texts that DuckDB has and no macro can express. Queries call them through `shoal-sql`'s macros.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray, Float64Array, ListBuilder, StringBuilder, StringViewArray};
@@ -24,11 +25,11 @@ type Compute = fn(&[ArrayRef], &DataType) -> DfResult<ArrayRef>;
 
 pub(crate) fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
     let of_texts: [(&str, Compute); 4] = [
-        ("__url_encode", |args, _| each_text(args, |text| Ok(utf8_percent_encode(text, RESERVED).to_string()))),
+        ("__url_encode", |args, _| each_text(args, |text| Ok(utf8_percent_encode(text, RESERVED).into()))),
         ("__url_decode", |args, _| each_text(args, url_decode)),
-        ("__nfc_normalize", |args, _| each_text(args, |text| Ok(text.nfc().collect()))),
+        ("__nfc_normalize", |args, _| each_text(args, |text| Ok(unless_ascii(text, || text.nfc().collect())))),
         ("__strip_accents", |args, _| {
-            each_text(args, |it| Ok(it.nfd().filter(|c| !is_combining_mark(*c)).nfc().collect()))
+            each_text(args, |it| Ok(unless_ascii(it, || it.nfd().filter(|c| !is_combining_mark(*c)).nfc().collect())))
         }),
     ];
     let of_pairs: [(&str, Compute); 4] = [
@@ -63,11 +64,15 @@ fn check_size(bytes: usize) -> DfResult<()> {
     }
 }
 
-fn each_text(args: &[ArrayRef], change: fn(&str) -> DfResult<String>) -> DfResult<ArrayRef> {
+fn unless_ascii(text: &str, change: impl FnOnce() -> String) -> Cow<'_, str> {
+    if text.is_ascii() { text.into() } else { change().into() }
+}
+
+fn each_text(args: &[ArrayRef], change: fn(&str) -> DfResult<Cow<'_, str>>) -> DfResult<ArrayRef> {
     let mut bytes = 0;
-    let change = |text: Option<&str>| {
-        let changed = text.map(change).transpose()?;
-        bytes += changed.as_ref().map_or(0, String::len);
+    let change = |text| {
+        let changed = Option::map(text, change).transpose()?;
+        bytes += changed.as_deref().map_or(0, str::len);
         check_size(bytes).map(|()| changed)
     };
     Ok(Arc::new(texts(args, 0)?.iter().map(change).collect::<DfResult<StringViewArray>>()?))
@@ -88,11 +93,9 @@ fn each_pair(args: &[ArrayRef], measure: fn(&str, &str) -> DfResult<f64>) -> DfR
     Ok(Arc::new(texts(args, 0)?.iter().zip(texts(args, 1)?).map(measure).collect::<DfResult<Float64Array>>()?))
 }
 
-fn url_decode(text: &str) -> DfResult<String> {
+fn url_decode(text: &str) -> DfResult<Cow<'_, str>> {
     let decoded = percent_decode_str(text).decode_utf8();
-    decoded
-        .map(Into::into)
-        .map_err(|_| exec_datafusion_err!("url_decode finds bytes that are not UTF-8 in '{text:.60}'"))
+    decoded.map_err(|_| exec_datafusion_err!("url_decode finds bytes that are not UTF-8 in '{text:.60}'"))
 }
 
 fn hamming(one: &str, other: &str) -> DfResult<f64> {

@@ -73,11 +73,11 @@ pub use push_filters::PushFilters;
 pub use samples::{expand_samples, hash_sampled_rows};
 pub use shared_rows::SharedRows;
 pub use shoal_functions::{
-    FrameAggregator, STORED_QUOTIENT_SCALE, UTC, add_in_zone, aggregate_function, as_interval, clamped_nanoseconds,
-    comparable_values, compared_operands, depends_on_zone, exact_digits, is_quotient, is_wide_decimal, key_hash,
-    later_by, limit_all_sizes, max, min, narrow_sum, nearest_double, nearest_doubles, normalize, register,
-    register_exact_division, several_rows_error, shortest_decimals, volatile, wide_product, wide_quotient,
-    window_start, without_alias,
+    FrameAggregator, FrameKind, STORED_QUOTIENT_SCALE, UTC, add_in_zone, aggregate_function, as_interval,
+    clamped_nanoseconds, comparable_values, compared_operands, depends_on_zone, exact_digits, is_quotient,
+    is_wide_decimal, key_hash, later_by, limit_all_sizes, max, min, narrow_sum, nearest_double, nearest_doubles,
+    normalize, register, register_exact_division, several_rows_error, shortest_decimals, volatile, wide_product,
+    wide_quotient, window_start, without_alias,
 };
 pub use sort_unions::SortUnions;
 pub use time_windows::{TimeWindow, WindowShape, expand_time_windows, join_intervals, with_columns};

@@ -27,7 +27,7 @@ use shoal_arrow::batches::has_dictionary;
 use shoal_arrow::walk::Walk;
 use shoal_exec::exchange::{SpillDir, TaskOutputs};
 use shoal_exec::operators::{Frame, FrameAggregate, FrameEdge, FrameValue, WindowExec, WindowFunction};
-use shoal_optimizer::{ExplicitWindowFunction, FilteredAggregate, FrameAggregator};
+use shoal_optimizer::{ExplicitWindowFunction, FilteredAggregate, FrameAggregator, FrameKind};
 
 pub fn with_own_windows(
     plan: Arc<dyn ExecutionPlan>,
@@ -124,23 +124,44 @@ fn aggregate(call: &dyn WindowExpr, schema: &Schema, context: &TaskContext) -> O
     };
     // A front end may have a function of the same name.
     let is_builtin = *function == *context.udaf(function.name()).ok()? || *function == *count_udaf();
-    let [argument] = <[_; 1]>::try_from(arguments).ok().filter(|_| is_builtin && !aggregate.is_distinct())?;
-    let frame = frame(call, schema)?;
-    let (takes, is_sliding) = (argument.data_type(schema).ok()?, frame.start != FrameEdge::PartitionStart);
-    let aggregator = FrameAggregator::new(function.name(), &takes, aggregate.field().data_type(), is_sliding)?;
+    let frame = frame(call, schema).filter(|_| is_builtin && !aggregate.is_distinct())?;
+    let takes = arguments.first()?.data_type(schema).ok()?;
+    let kind = match (frame.start, frame.end) {
+        (FrameEdge::PartitionStart, FrameEdge::PartitionEnd) => FrameKind::Whole,
+        (FrameEdge::PartitionStart, _) => FrameKind::Growing,
+        _ => FrameKind::Sliding,
+    };
+    let gives = aggregate.field().data_type().clone();
+    let aggregator = match (function.name(), &arguments[1..]) {
+        ("median", []) => FrameAggregator::percentile(0.5, &takes, &gives, kind)?,
+        ("percentile_cont", [share]) => {
+            let ScalarValue::Float64(share) = share.downcast_ref::<Literal>()?.value() else { return None };
+            FrameAggregator::percentile((*share)?, &takes, &gives, kind)?
+        }
+        (name, others) if others.iter().all(|other| other.data_type(schema).is_ok_and(|of| of == takes)) => {
+            FrameAggregator::new(name, &takes, &gives, kind)?
+        }
+        _ => return None,
+    };
     // A filter sets values to NULL, which not every layout can do.
-    let is_plain = !takes.is_null() && !takes.is_nested() && !has_dictionary(&takes);
-    is_plain.then(|| WindowFunction::Aggregate { aggregate: Arc::new(Aggregator(aggregator)), argument, filter, frame })
+    let is_plain = !takes.is_null() && !has_dictionary(&takes) && !matches!(takes, DataType::Union(..));
+    is_plain.then(|| WindowFunction::Aggregate {
+        aggregate: Arc::new(Aggregator(aggregator)),
+        arguments,
+        filter,
+        frame,
+    })
 }
 
-/// Translates a frame of `ROWS`, of `RANGE` with fixed distances, and any frame without offsets.
+/// Translates a frame of `ROWS` or `GROUPS`, of `RANGE` with fixed distances, and any frame without offsets.
 fn frame(call: &dyn WindowExpr, schema: &Schema) -> Option<Frame> {
     let frame = call.get_window_frame();
     let distance = |offset: &ScalarValue| match (frame.units, call.order_by()) {
         (WindowFrameUnits::Range, [key]) => distance(offset, &key.expr.data_type(schema).ok()?),
+        (WindowFrameUnits::Groups, _) => i64::try_from(u64::try_from(offset.clone()).ok()?).ok(),
         _ => None,
     };
-    let is_rows = frame.units == WindowFrameUnits::Rows;
+    let (is_rows, in_groups) = (frame.units == WindowFrameUnits::Rows, frame.units == WindowFrameUnits::Groups);
     let edge = |bound: &WindowFrameBound, is_end: bool| {
         let offset = match bound {
             WindowFrameBound::Preceding(rows) if rows.is_null() => return Some(FrameEdge::PartitionStart),
@@ -151,10 +172,10 @@ fn frame(call: &dyn WindowExpr, schema: &Schema) -> Option<Frame> {
             WindowFrameBound::Preceding(ScalarValue::UInt64(Some(rows))) if is_rows => -isize::try_from(*rows).ok()?,
             WindowFrameBound::Following(ScalarValue::UInt64(Some(rows))) if is_rows => isize::try_from(*rows).ok()?,
             WindowFrameBound::Preceding(offset) => {
-                return Some(FrameEdge::Range { distance: -distance(offset)?, is_end });
+                return Some(FrameEdge::Range { distance: -distance(offset)?, is_end, in_groups });
             }
             WindowFrameBound::Following(offset) => {
-                return Some(FrameEdge::Range { distance: distance(offset)?, is_end });
+                return Some(FrameEdge::Range { distance: distance(offset)?, is_end, in_groups });
             }
         };
         offset.checked_add(is_end.into()).map(FrameEdge::Row)
@@ -195,7 +216,7 @@ impl FrameAggregate for Aggregator {
         Box::new(self.clone())
     }
 
-    fn push(&mut self, values: ArrayRef) {
+    fn push(&mut self, values: Vec<ArrayRef>) {
         self.0.push(values);
     }
 

@@ -109,6 +109,9 @@ async fn aggregates_and_values_of_frames_are_those_of_datafusion() {
         "max(x)",
         "min(price)",
         "max(day)",
+        "min(text)",
+        "max(text) FILTER (WHERE n > 3)",
+        "bool_or(n > 20)",
         "first_value(text)",
         "last_value(n)",
         "first_value(x) IGNORE NULLS",
@@ -153,8 +156,23 @@ async fn range_frames_with_offsets_are_those_of_datafusion() {
 }
 
 #[tokio::test]
+async fn frames_of_groups_are_those_of_datafusion() {
+    let calls = ["count(*)", "sum(price)", "max(text)", "first_value(n)", "median(n::DOUBLE)"];
+    let frames = ["2 PRECEDING AND CURRENT ROW", "3 PRECEDING AND 1 PRECEDING", "UNBOUNDED PRECEDING AND 2 FOLLOWING"];
+    for (seed, (keys, frame)) in KEYS.iter().flat_map(|keys| frames.map(|frame| (keys, frame))).enumerate() {
+        check(&calls, keys, &format!("GROUPS BETWEEN {frame}"), seed).await;
+    }
+}
+
+#[tokio::test]
 async fn variances_of_sliding_frames_are_those_of_the_row_by_row_accumulator() {
     for (seed, keys) in KEYS.iter().enumerate() {
-        check(&["var(x)", "stddev_pop(n)"], keys, "ROWS BETWEEN 1 PRECEDING AND CURRENT ROW", seed).await;
+        check(
+            &["var(x)", "stddev_pop(n)", "corr(x, n)", "regr_slope(n, x)", "regr_count(n, x)"],
+            keys,
+            "ROWS BETWEEN 1 PRECEDING AND CURRENT ROW",
+            seed,
+        )
+        .await;
     }
 }

@@ -7,9 +7,11 @@
 //! keys ─▶ key_codes ─▶ one integer ─▶ key_index ─▶ the key's number ─▶ table ─▶ its build rows ─▶ probe
 //! ```
 //!
-//! A join `without_equality` finds its matches by a `search` instead, and shares the rest.
+//! A join `without_equality` finds its matches by a `search` instead, and shares the rest. So does a join on keys
+//! and an interval, within the rows of a key, if those are many.
 
 mod build_column;
+mod comparisons;
 mod key_codes;
 mod key_index;
 mod probe;
@@ -30,7 +32,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter, build_join_schema};
 
-use self::search::Comparison;
+use self::comparisons::SearchedKeys;
 pub use self::shared::with_shared_tables;
 pub use self::table::{JoinTable, table_bytes};
 pub use self::without_equality::with_search_joins;
@@ -46,8 +48,8 @@ pub struct HashJoin {
     build_schema: SchemaRef,
     build_keys: Vec<Arc<dyn PhysicalExpr>>,
     probe_keys: Vec<Arc<dyn PhysicalExpr>>,
-    /// The alternatives that the keys must pass. Without any, they must be equal.
-    searched: Vec<[Comparison; 2]>,
+    /// The comparisons of a join without keys. In one with keys, they are also part of the filter.
+    searched: Option<SearchedKeys>,
     filter: Option<JoinFilter>,
     /// Where each column of `schema` comes from. That of a mark has no side.
     columns: Vec<ColumnIndex>,
@@ -75,7 +77,7 @@ impl HashJoin {
             build_schema,
             build_keys,
             probe_keys,
-            searched: Vec::new(),
+            searched: planned.filter().and_then(SearchedKeys::of_interval),
             filter: planned.filter().cloned(),
             columns,
             schema: planned.schema(),
@@ -83,15 +85,21 @@ impl HashJoin {
         }))
     }
 
-    /// The memory that the indexes of a search take for each build row.
-    fn index_row_bytes(&self) -> usize {
-        self.searched.len() * SEARCH_ROW_BYTES
+    /// Whether only a search finds the matches.
+    fn needs_search(&self) -> bool {
+        self.build_keys.is_empty()
     }
 
-    /// Whether the output or the filter has this column of the build side.
+    /// The memory that the indexes of a search take for each build row.
+    fn index_row_bytes(&self) -> usize {
+        self.searched.as_ref().map_or(0, |searched| searched.alternatives.len() * SEARCH_ROW_BYTES)
+    }
+
+    /// Whether the output, the filter or the search has this column of the build side.
     fn reads_build_column(&self, index: usize) -> bool {
         let mut columns = self.columns.iter().chain(self.filter.iter().flat_map(JoinFilter::column_indices));
         columns.any(|column| column.side == JoinSide::Left && column.index == index)
+            || self.searched.as_ref().is_some_and(|searched| searched.reads_build_column(index))
     }
 }
 

@@ -59,7 +59,7 @@ struct WindowStream {
     partitions: KeyRuns,
     /// The runs of rows with equal order keys, if a function needs them.
     peers: Option<KeyRuns>,
-    ranges: Option<RangeEdges>,
+    ranges: Vec<RangeEdges>,
     /// The edges that must be known of a row before its functions are computed.
     edges: Vec<FrameEdge>,
     evaluators: Vec<WindowEvaluator>,
@@ -104,7 +104,7 @@ impl WindowStream {
             FrameEdge::PartitionStart | FrameEdge::PeersStart => true,
             FrameEdge::Row(offset) => row.saturating_add_signed(*offset) <= self.rows_read,
             FrameEdge::PeersEnd => self.peers.as_ref().is_some_and(|peers| peers.has_ended(row)),
-            FrameEdge::Range { .. } => self.ranges.as_ref().is_some_and(|ranges| ranges.has_edges_of(row)),
+            FrameEdge::Range { .. } => self.ranges.iter().all(|ranges| ranges.has_edges_of(row)),
             FrameEdge::PartitionEnd => false,
         };
         self.partitions.has_ended(row) || self.edges.iter().all(is_known)
@@ -115,7 +115,7 @@ impl WindowStream {
         self.rows_returned = rows.end;
         let partitions = self.partitions.take(rows.clone(), self.rows_read);
         let places = RowPlaces {
-            ranges: self.ranges.as_mut().map(|ranges| ranges.take(rows.clone(), &partitions)).unwrap_or_default(),
+            ranges: self.ranges.iter_mut().flat_map(|ranges| ranges.take(rows.clone(), &partitions)).collect(),
             partitions,
             peers: self.peers.as_mut().map(|peers| peers.take(rows.clone(), self.rows_read)).unwrap_or_default(),
             rows,
@@ -153,7 +153,7 @@ impl ExecutionPlan for WindowExec {
             schema: self.schema(),
             partitions: KeyRuns::new(self.partition_keys.clone()),
             peers: needs_peers.then(|| KeyRuns::new(self.partition_keys.iter().cloned().chain(order_keys).collect())),
-            ranges: RangeEdges::new(&self.order_keys, &edges),
+            ranges: RangeEdges::all(&self.order_keys, &edges),
             edges,
             evaluators: self.functions.iter().map(WindowEvaluator::new).collect(),
             waiting: WaitingRows::new(self, &context),

@@ -1,6 +1,5 @@
-//! Computes `count`, `sum`, `avg`, `min`, `max`, variances and standard deviations over many frames at once.
+//! Computes the aggregates that give one number or one value over many frames at once.
 
-use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -8,10 +7,14 @@ use arrow::array::{Array, ArrayRef, AsArray, Decimal128Array, Float64Array, Int6
 use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Decimal128Type, DecimalType, Float64Type, Int64Type, UInt64Type};
-use datafusion::common::{Result as DfResult, internal_err};
+use datafusion::common::Result as DfResult;
 
+use super::extreme_rows::{self, Candidates};
+use super::fold::Fold;
 use super::moments::{Finish, finish};
+use super::percentile::SlidingPercentile;
 use super::queue::{FrameSummary, SummaryQueue};
+use super::shape::{self, Moments, Product};
 use super::{FloatSummary, Total};
 use crate::co_moments::CoMoments;
 use crate::decimal_divide::ratio;
@@ -27,25 +30,43 @@ pub struct FrameAggregator {
     gives: DataType,
 }
 
+/// How the frames of one partition follow each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FrameKind {
+    Whole,
+    /// They have the same start.
+    Growing,
+    Sliding,
+}
+
+type Summaries<S> = Fold<SummaryQueue<S>>;
+
 #[derive(Debug, Clone)]
 enum Folds {
-    Count(Fold<Total>),
-    FloatSum(Fold<Total>),
-    FloatAverage(Fold<Total>),
-    ExactSum(Fold<ExactTotal>),
-    DecimalAverage { fold: Fold<ExactTotal>, scale: i8 },
-    Extreme { fold: Fold<Least>, is_max: bool },
-    Spread { fold: Fold<CoMoments>, finish: Finish },
+    Count(Summaries<Total>),
+    FloatSum(Summaries<Total>),
+    FloatAverage(Summaries<Total>),
+    ExactSum(Summaries<ExactTotal>),
+    DecimalAverage { fold: Summaries<ExactTotal>, scale: i8 },
+    Extreme { fold: Summaries<Least>, is_max: bool },
+    ExtremeRow { fold: Fold<Candidates>, is_max: bool },
+    Bits { fold: Summaries<Bits>, finish: fn(&Bits) -> i128 },
+    Spread { fold: Summaries<CoMoments>, finish: Finish },
+    Shape { fold: Summaries<Moments>, finish: fn(Moments) -> Option<f64> },
+    Product(Summaries<Product>),
+    Percentile { fold: Fold<SlidingPercentile>, share: f64 },
 }
 
 impl FrameAggregator {
-    /// Returns `None` for other aggregates and types. Unless `is_sliding`, frames that overlap have the same start.
-    pub fn new(name: &str, takes: &DataType, gives: &DataType, is_sliding: bool) -> Option<Self> {
+    /// Returns `None` for other aggregates and types. All arguments have the type `takes`.
+    pub fn new(name: &str, takes: &DataType, gives: &DataType, kind: FrameKind) -> Option<Self> {
         use DataType::*;
-        let is_ordered =
-            takes.is_integer() || matches!(takes, Float32 | Float64 | Decimal128(..) | Date32 | Timestamp(..));
+        let is_sliding = kind == FrameKind::Sliding;
+        let is_ordered = takes.is_integer()
+            || matches!(takes, Boolean | Float32 | Float64 | Decimal128(..) | Date32 | Timestamp(..));
+        let bits = |finish| Folds::Bits { fold: Fold::new(is_sliding), finish };
         let folds = match (name, takes, gives) {
-            ("count", _, Int64) => Folds::Count(Fold::new(is_sliding)),
+            ("count", _, Int64) | ("regr_count", _, UInt64) => Folds::Count(Fold::new(is_sliding)),
             ("sum", Float64, Float64) => Folds::FloatSum(Fold::new(is_sliding)),
             ("avg", Float64, Float64) => Folds::FloatAverage(Fold::new(is_sliding)),
             ("sum", Int64 | Boolean, Int64) | ("sum", UInt64, UInt64) | ("sum", Decimal128(..), Decimal128(..)) => {
@@ -54,25 +75,46 @@ impl FrameAggregator {
             ("avg", Decimal128(_, scale), Float64) => {
                 Folds::DecimalAverage { fold: Fold::new(is_sliding), scale: *scale }
             }
-            ("min" | "max", ..) if is_ordered && takes == gives => {
-                Folds::Extreme { fold: Fold::new(is_sliding), is_max: name == "max" }
+            ("min" | "max" | "bool_and" | "bool_or", ..) if is_ordered && takes == gives => {
+                Folds::Extreme { fold: Fold::new(is_sliding), is_max: matches!(name, "max" | "bool_or") }
             }
-            ("var" | "var_pop" | "stddev" | "stddev_pop", Float64, Float64) => {
-                Folds::Spread { fold: Fold::new(is_sliding), finish: finish(name)? }
+            ("min" | "max", ..) if extreme_rows::is_supported(takes) && takes == gives => {
+                Folds::ExtremeRow { fold: Fold::new(is_sliding), is_max: name == "max" }
             }
+            ("bit_and", ..) if takes.is_integer() => bits(|bits| !bits.not_in_all),
+            ("bit_or", ..) if takes.is_integer() => bits(|bits| bits.in_any),
+            ("bit_xor", ..) if takes.is_integer() => bits(|bits| bits.parity),
+            ("__product", Float64, Float64) => Folds::Product(Fold::new(is_sliding)),
+            (_, Float64, Float64) => match shape::finish(name) {
+                Some(finish) => Folds::Shape { fold: Fold::new(is_sliding), finish },
+                None => Folds::Spread { fold: Fold::new(is_sliding), finish: finish(name)? },
+            },
             _ => return None,
         };
         Some(Self { folds, takes: takes.clone(), gives: gives.clone() })
     }
 
-    /// Adds the values of the next rows.
-    pub fn push(&mut self, values: ArrayRef) {
-        match &mut self.folds {
-            Folds::Count(fold) | Folds::FloatSum(fold) | Folds::FloatAverage(fold) => fold.unread.push_back(values),
-            Folds::ExactSum(fold) | Folds::DecimalAverage { fold, .. } => fold.unread.push_back(values),
-            Folds::Extreme { fold, .. } => fold.unread.push_back(values),
-            Folds::Spread { fold, .. } => fold.unread.push_back(values),
-        }
+    /// The interpolated value with `share` of the others below it. One selection is faster for a whole partition.
+    pub fn percentile(share: f64, takes: &DataType, gives: &DataType, kind: FrameKind) -> Option<Self> {
+        let folds = Folds::Percentile { fold: Fold::new(kind == FrameKind::Sliding), share };
+        let is_supported = *takes == DataType::Float64 && takes == gives && (0.0..=1.0).contains(&share);
+        (is_supported && kind != FrameKind::Whole).then(|| Self { folds, takes: takes.clone(), gives: gives.clone() })
+    }
+
+    /// Adds the arguments of the next rows.
+    pub fn push(&mut self, values: Vec<ArrayRef>) {
+        let unread = match &mut self.folds {
+            Folds::Count(fold) | Folds::FloatSum(fold) | Folds::FloatAverage(fold) => fold.unread(),
+            Folds::ExactSum(fold) | Folds::DecimalAverage { fold, .. } => fold.unread(),
+            Folds::Extreme { fold, .. } => fold.unread(),
+            Folds::ExtremeRow { fold, .. } => fold.unread(),
+            Folds::Bits { fold, .. } => fold.unread(),
+            Folds::Spread { fold, .. } => fold.unread(),
+            Folds::Shape { fold, .. } => fold.unread(),
+            Folds::Product(fold) => fold.unread(),
+            Folds::Percentile { fold, .. } => fold.unread(),
+        };
+        unread.push_back(values);
     }
 
     /// Returns a value for each frame. Frames are ranges of all rows that have been pushed.
@@ -80,9 +122,9 @@ impl FrameAggregator {
         let Self { folds, takes, gives } = self;
         Ok(match folds {
             Folds::Count(fold) => {
-                let ones = |values: &ArrayRef| Ok(vec![Total { sum: 0.0, count: 1 }; values.len()]);
+                let ones = |values: &[ArrayRef]| Ok(vec![Total { sum: 0.0, count: 1 }; values[0].len()]);
                 let totals = fold.summarize(frames, &ones)?;
-                Arc::new(Int64Array::new(totals.iter().map(|total| total.count as i64).collect(), None))
+                cast(&Int64Array::new(totals.iter().map(|total| total.count as i64).collect(), None), gives)?
             }
             Folds::FloatSum(fold) => floats(&fold.summarize(frames, &float_summaries)?, |total| total.sum),
             Folds::FloatAverage(fold) => {
@@ -99,14 +141,29 @@ impl FrameAggregator {
                     |total: &ExactTotal| (total.count > 0).then(|| ratio(total.sum, total.count.into(), *scale));
                 Arc::new(totals.iter().map(average).collect::<Float64Array>())
             }
-            Folds::Spread { fold, finish } => {
-                Arc::new(fold.summarize(frames, &float_summaries)?.into_iter().map(*finish).collect::<Float64Array>())
+            Folds::Spread { fold, finish } => statistics(fold, frames, *finish)?,
+            Folds::Shape { fold, finish } => statistics(fold, frames, *finish)?,
+            Folds::Product(fold) => statistics(fold, frames, Product::finish)?,
+            Folds::Percentile { fold, share } => {
+                let read = |values: &[ArrayRef]| Ok(values[0].as_primitive::<Float64Type>().iter().collect());
+                Arc::new(Float64Array::from(fold.each_frame(frames, &read, |values| values.percentile(*share))?))
+            }
+            Folds::ExtremeRow { fold, is_max } => extreme_rows::extremes(fold, frames, takes, *is_max)?,
+            Folds::Bits { fold, finish } => {
+                let of = |whole: i128| Bits { in_any: whole, not_in_all: !whole, parity: whole, has_rows: true };
+                let all = fold.summarize(frames, &|values| Ok(to_wholes(&values[0])?.into_iter().map(of).collect()))?;
+                let nulls = nulls_of(all.len(), |at| all[at].has_rows);
+                from_wholes(
+                    all.iter().map(|bits| if bits.has_rows { finish(bits) } else { 0 }).collect(),
+                    nulls,
+                    gives,
+                )?
             }
             Folds::Extreme { fold, is_max } => {
                 // The greatest number has the least complement.
                 let inversion = if *is_max { -1 } else { 0 };
-                let read = |values: &ArrayRef| {
-                    Ok(to_wholes(values)?.into_iter().map(|whole| Least(Some(whole ^ inversion))).collect())
+                let read = |values: &[ArrayRef]| {
+                    Ok(to_wholes(&values[0])?.into_iter().map(|whole| Least(Some(whole ^ inversion))).collect())
                 };
                 let least = fold.summarize(frames, &read)?;
                 let nulls = nulls_of(least.len(), |at| least[at].0.is_some());
@@ -117,63 +174,6 @@ impl FrameAggregator {
                 )?
             }
         })
-    }
-}
-
-/// Moves a frame over rows, and keeps the summary of those in it.
-#[derive(Debug, Clone, Default)]
-struct Fold<S> {
-    is_sliding: bool,
-    queue: SummaryQueue<S>,
-    /// The rows in the queue.
-    rows: Range<usize>,
-    /// The summary of each row in the array that is being read, and the numbers of these rows.
-    current: Vec<S>,
-    current_rows: Range<usize>,
-    unread: VecDeque<ArrayRef>,
-}
-
-/// Summarizes each row of an array by itself. What it gives for NULL does not matter.
-type Read<'a, S> = &'a dyn Fn(&ArrayRef) -> DfResult<Vec<S>>;
-
-impl<S: FrameSummary> Fold<S> {
-    fn new(is_sliding: bool) -> Self {
-        Self { is_sliding, ..Self::default() }
-    }
-
-    fn summarize(&mut self, frames: &[Range<usize>], read: Read<'_, S>) -> DfResult<Vec<S>> {
-        let mut summaries = Vec::with_capacity(frames.len());
-        for frame in frames {
-            if frame.start >= self.rows.end {
-                self.queue.clear();
-                self.rows = frame.start..frame.start;
-            }
-            for row in self.rows.end..frame.end {
-                while row >= self.current_rows.end {
-                    self.read_next(read)?;
-                }
-                let summary = self.current[row - self.current_rows.start];
-                if self.is_sliding { self.queue.push(summary) } else { self.queue.push_for_good(summary) }
-            }
-            (self.rows.start..frame.start).for_each(|_| self.queue.pop());
-            self.rows = frame.clone();
-            summaries.push(self.queue.summary());
-        }
-        // Rows that lie in no frame would otherwise pile up.
-        while self.current_rows.end < self.rows.end {
-            self.read_next(read)?;
-        }
-        Ok(summaries)
-    }
-
-    fn read_next(&mut self, read: Read<'_, S>) -> DfResult<()> {
-        let Some(values) = self.unread.pop_front() else { return internal_err!("a frame ends behind the last row") };
-        self.current = read(&values)?;
-        if let Some(nulls) = values.logical_nulls() {
-            (!nulls.inner()).set_indices().for_each(|row| self.current[row] = S::default());
-        }
-        self.current_rows = self.current_rows.end..self.current_rows.end + values.len();
-        Ok(())
     }
 }
 
@@ -202,13 +202,43 @@ impl FrameSummary for Least {
     }
 }
 
-fn float_summaries<S: FloatSummary>(values: &ArrayRef) -> DfResult<Vec<S>> {
-    Ok(values.as_primitive::<Float64Type>().values().iter().map(|value| S::of(*value, *value)).collect())
+/// The bits that are set in any value, not in all values, and in an odd number of them.
+#[derive(Debug, Clone, Copy, Default)]
+struct Bits {
+    in_any: i128,
+    not_in_all: i128,
+    parity: i128,
+    has_rows: bool,
 }
 
-fn exact_totals(fold: &mut Fold<ExactTotal>, frames: &[Range<usize>], of: &DataType) -> DfResult<Vec<ExactTotal>> {
+impl FrameSummary for Bits {
+    #[inline]
+    fn merge(self, later: Self) -> Self {
+        Self {
+            in_any: self.in_any | later.in_any,
+            not_in_all: self.not_in_all | later.not_in_all,
+            parity: self.parity ^ later.parity,
+            has_rows: self.has_rows | later.has_rows,
+        }
+    }
+}
+
+fn float_summaries<S: FloatSummary>(values: &[ArrayRef]) -> DfResult<Vec<S>> {
+    let [first, last] = [0, values.len() - 1].map(|at| values[at].as_primitive::<Float64Type>().values());
+    Ok(first.iter().zip(last).map(|(first, last)| S::of(*first, *last)).collect())
+}
+
+fn statistics<S: FloatSummary>(
+    fold: &mut Summaries<S>,
+    frames: &[Range<usize>],
+    finish: fn(S) -> Option<f64>,
+) -> DfResult<ArrayRef> {
+    Ok(Arc::new(Float64Array::from(fold.each_frame(frames, &float_summaries, |queue| finish(queue.summary()))?)))
+}
+
+fn exact_totals(fold: &mut Summaries<ExactTotal>, frames: &[Range<usize>], of: &DataType) -> DfResult<Vec<ExactTotal>> {
     let total = |sum| ExactTotal { sum, count: 1, has_wrapped: false };
-    let totals = fold.summarize(frames, &|values| Ok(to_wholes(values)?.into_iter().map(total).collect()))?;
+    let totals = fold.summarize(frames, &|values| Ok(to_wholes(&values[0])?.into_iter().map(total).collect()))?;
     if totals.iter().any(|total| total.has_wrapped) { Err(too_large(of)) } else { Ok(totals) }
 }
 

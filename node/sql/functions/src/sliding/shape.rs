@@ -14,30 +14,23 @@ use datafusion::logical_expr::{
 use super::summaries::{StatePart, Statistic};
 use super::{FloatSummary, FrameSummary};
 
+type Finish = fn(Moments) -> Option<f64>;
+
 const MOMENTS: &[StatePart<Moments>] =
     &[|m| &mut m.count, |m| &mut m.mean, |m| &mut m.squares, |m| &mut m.cubes, |m| &mut m.fourths];
 
 /// Macros give them their public names, which yield to the functions of users.
-pub(crate) fn functions() -> [Arc<AggregateUDF>; 4] {
-    let skewness = |m: Moments| {
-        let n = m.count;
-        (n > 2.0 && m.squares != 0.0)
-            .then(|| n * (n - 1.0).sqrt() / (n - 2.0) * m.cubes / (m.squares * m.squares.sqrt()))
-    };
-    let kurtosis = |m: Moments| {
-        let n = m.count;
-        m.excess().filter(|_| n > 3.0).map(|excess| (n - 1.0) * ((n + 1.0) * excess + 6.0) / ((n - 2.0) * (n - 3.0)))
-    };
-    let product = |p: Product| (p.count > 0.0).then_some(p.product);
-    [
-        function("__skewness", Statistic { state: MOMENTS, finish: skewness }),
-        function("__kurtosis", Statistic { state: MOMENTS, finish: kurtosis }),
-        function("__kurtosis_pop", Statistic { state: MOMENTS, finish: Moments::excess }),
-        function(
-            "__product",
-            Statistic { state: &[|p: &mut Product| &mut p.count, |p| &mut p.product], finish: product },
-        ),
-    ]
+const SHAPES: [(&str, Finish); 3] =
+    [("__skewness", Moments::skewness), ("__kurtosis", Moments::sample_excess), ("__kurtosis_pop", Moments::excess)];
+
+pub(crate) fn functions() -> impl Iterator<Item = Arc<AggregateUDF>> {
+    let product = Statistic { state: &[|p: &mut Product| &mut p.count, |p| &mut p.product], finish: Product::finish };
+    let shapes = SHAPES.map(|(name, finish)| function(name, Statistic { state: MOMENTS, finish }));
+    shapes.into_iter().chain([function("__product", product)])
+}
+
+pub(super) fn finish(name: &str) -> Option<Finish> {
+    SHAPES.iter().find(|(its, _)| *its == name).map(|(_, finish)| *finish)
 }
 
 fn function<S: FloatSummary>(name: &'static str, statistic: Statistic<S>) -> Arc<AggregateUDF> {
@@ -47,7 +40,7 @@ fn function<S: FloatSummary>(name: &'static str, statistic: Statistic<S>) -> Arc
 
 /// The count, the mean, and the sums of powers of the deviations from it.
 #[derive(Debug, Clone, Copy, Default)]
-struct Moments {
+pub(super) struct Moments {
     count: f64,
     mean: f64,
     squares: f64,
@@ -56,6 +49,17 @@ struct Moments {
 }
 
 impl Moments {
+    fn skewness(self) -> Option<f64> {
+        let n = self.count;
+        (n > 2.0 && self.squares != 0.0)
+            .then(|| n * (n - 1.0).sqrt() / (n - 2.0) * self.cubes / (self.squares * self.squares.sqrt()))
+    }
+
+    fn sample_excess(self) -> Option<f64> {
+        let n = self.count;
+        self.excess().filter(|_| n > 3.0).map(|excess| (n - 1.0) * ((n + 1.0) * excess + 6.0) / ((n - 2.0) * (n - 3.0)))
+    }
+
     /// The excess kurtosis of the population.
     fn excess(self) -> Option<f64> {
         (self.squares != 0.0).then(|| self.count * self.fourths / (self.squares * self.squares) - 3.0)
@@ -94,9 +98,15 @@ impl FrameSummary for Moments {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Product {
+pub(super) struct Product {
     count: f64,
     product: f64,
+}
+
+impl Product {
+    pub(super) fn finish(self) -> Option<f64> {
+        (self.count > 0.0).then_some(self.product)
+    }
 }
 
 impl Default for Product {

@@ -64,6 +64,12 @@ fn rewrite(mut expr: Expr, inputs: &DFSchema) -> DfResult<Transformed<Expr>> {
         Expr::BinaryExpr(BinaryExpr { left, op, right }) if op.is_numerical_operators() => {
             is_changed |= compute(left, right, inputs);
         }
+        // DataFusion would count the characters of the list's text.
+        Expr::ScalarFunction(call) if call.name() == "character_length" => {
+            if call.args.iter_mut().any(|value| Operand::new(value, inputs).of.is_nested()) {
+                return Err(external(Error::invalid("char_length takes a text", "length counts the items of a list")));
+            }
+        }
         // A constant time would be folded as its count of microseconds. That is right only for `-1::TIMESTAMP`.
         Expr::Negative(value) if !is_cast_number(value) => {
             let of = Operand::new(value, inputs).of;

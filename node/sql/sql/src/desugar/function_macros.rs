@@ -277,6 +277,10 @@ fn plain_type(data_type: &mut DataType) {
 /// Gives a call the name that DataFusion knows. `list_aggregate(l, 'min')` is `list_min(l)`.
 fn respell(call: &mut Function) {
     let name = tree::function_name(call);
+    if let ("min" | "max", FunctionArguments::List(list)) = (name.as_str(), &mut call.args) {
+        // Duplicates change nothing, and removing them costs a shuffle.
+        list.duplicate_treatment = None;
+    }
     let known = match (name.as_str(), &tree::arguments(call)[..]) {
         (
             "list_aggregate" | "list_aggr" | "array_aggregate" | "array_aggr" | "aggregate",
@@ -351,9 +355,15 @@ fn expand_macro(call: &Function, rule: &FunctionMacro) -> Result<Expr> {
         _ => tree::nested(given.clone()),
     };
     let given = arguments(call).unwrap_or_default().into_iter().map(operand).collect();
-    let mut meant = substitute(rule.meaning.clone(), &rule.parameters, given)?;
-    if rule.has_window {
-        window_macros::apply_window(call, &mut meant);
+    let is_distinct = matches!(&call.args, FunctionArguments::List(list) if list.duplicate_treatment.is_some());
+    let is_of_aggregates = matches!(rule.meaning, Expr::Nested(_)) && !is_distinct;
+    let mut meaning = rule.meaning.clone();
+    if is_of_aggregates {
+        window_macros::mark_aggregates(&mut meaning);
+    }
+    let mut meant = substitute(meaning, &rule.parameters, given)?;
+    if rule.has_window || is_of_aggregates {
+        window_macros::apply_clauses(call, &mut meant);
     } else {
         with_clauses(call, &mut meant)?;
     }

@@ -73,7 +73,7 @@ impl FileDecoder {
             let leaf = *flat.get(field.name())?;
             let own = stored.get_mut(columns.get_column_root_idx(leaf))?;
             let is_same = own.data_type() == field.data_type() || table_type(own.data_type()) == *field.data_type();
-            if !is_same || own.is_nullable() && !field.is_nullable() {
+            if !is_same || field.data_type().is_nested() || own.is_nullable() && !field.is_nullable() {
                 return None;
             }
             *own = Arc::new(Field::clone(own).with_data_type(field.data_type().clone()));

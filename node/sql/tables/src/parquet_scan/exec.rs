@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{DataType, SchemaRef};
 use datafusion::common::{Result as DfResult, internal_err};
 use datafusion::datasource::physical_plan::{FileScanConfig, FileSource, ParquetSource};
 use datafusion::datasource::source::DataSourceExec;
@@ -84,8 +84,8 @@ impl ColumnScanExec {
         columns.sort_unstable();
         columns.dedup();
         let read: SchemaRef = Arc::new(table.project(&columns)?);
-        // DataFusion reads only the parts of a nested column that a query needs.
-        if columns.is_empty() || read.fields().iter().any(|field| field.data_type().is_nested()) {
+        // DataFusion reads only the fields of a struct that a query needs.
+        if columns.is_empty() || !read.fields().iter().all(|field| has_one_leaf(field.data_type())) {
             return Ok(None);
         }
         let exprs = exprs.into_iter().map(|expr| reassign_expr_columns(expr, &read)).collect::<DfResult<_>>()?;
@@ -106,6 +106,15 @@ impl ColumnScanExec {
             coded_keys: CodedKeys::default(),
         };
         Ok(Some(Self { reading: Arc::new(reading), properties: Arc::clone(node.properties()) }))
+    }
+}
+
+fn has_one_leaf(of: &DataType) -> bool {
+    match of {
+        DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
+            has_one_leaf(item.data_type())
+        }
+        other => !other.is_nested(),
     }
 }
 

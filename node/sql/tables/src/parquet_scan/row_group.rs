@@ -82,6 +82,11 @@ impl ColumnMerger {
                     .iter()
                     .map(|key| ColumnCollector::new(key.clone(), group.rows, &self.cache))
                     .collect();
+                // Beside a list, other columns are not compact. The next scan decodes them so, and caches them then.
+                if group.missing_keys.iter().any(|key| key.data_type.is_nested()) {
+                    let plain = self.collected.iter_mut().filter(|column| !column.key.data_type.is_nested());
+                    plain.for_each(|column| column.batches = None);
+                }
                 group
             }
         };

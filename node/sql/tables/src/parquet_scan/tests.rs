@@ -4,9 +4,9 @@ use std::io::Cursor;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use arrow::array::{ArrayRef, Decimal128Array, Int64Array, RecordBatch, StringViewArray};
+use arrow::array::{ArrayRef, Decimal128Array, Int64Array, ListArray, RecordBatch, StringViewArray};
 use arrow::compute::{cast, concat_batches};
-use arrow::datatypes::{DataType, SchemaRef, TimeUnit};
+use arrow::datatypes::{DataType, Int64Type, SchemaRef, TimeUnit};
 use bytes::Bytes;
 use datafusion::common::{DFSchema, Result as DfResult};
 use datafusion::datasource::listing::PartitionedFile;
@@ -272,4 +272,18 @@ async fn columns_that_are_decoded_after_the_filter_give_the_same_rows() {
             assert!(bytes[2] * 4 < file.len() as u64 && (end < 300 || bytes[1] == bytes[2]), "{bytes:?}");
         }
     }
+}
+
+#[tokio::test]
+async fn lists_are_cached_like_other_columns() {
+    let numbers = table(600, 1).column(0).clone();
+    let list = |row: u64| (!row.is_multiple_of(7)).then(|| (0..row as i64 % 4).map(|item| (item != 2).then_some(item)));
+    let lists = Arc::new(ListArray::from_iter_primitive::<Int64Type, _, _>((0..ROWS).map(list)));
+    let table = RecordBatch::try_from_iter([("n", numbers), ("items", lists as ArrayRef)]).unwrap();
+    let schema = DFSchema::try_from(table.schema()).unwrap();
+    let expr = SessionContext::new().create_physical_expr(col("n").lt(lit(300_i64)), &schema).unwrap();
+    let file = write(&table, WriterProperties::builder());
+    let (batches, bytes) = scan_thrice(&file, table.schema(), Arc::clone(&expr), 8 << 20).await;
+    assert_eq!(concat_batches(&table.schema(), &batches).unwrap(), batch_filter(&table, &expr).unwrap());
+    assert!(bytes[0] > bytes[1] && bytes[1] > bytes[2], "{bytes:?}");
 }

@@ -75,7 +75,8 @@ fn built_in_rows() -> Vec<[String; 4]> {
     let state = functions();
     let mut rows = rewritten_functions(|name| state.aggregate_functions().contains_key(name));
     let mut add = |name: &str, kind: &str, manual: Option<&Documentation>| {
-        let is_listed = rows.iter().any(|row| row[0] == name && row[1] == kind);
+        // A macro may only add a form to a function that the manual describes.
+        let is_listed = describe(name).is_none() && rows.iter().any(|row| row[0] == name && row[1] == kind);
         if !is_listed && !name.starts_with("__") && !INTERNAL.contains(&name) {
             let first_line = |text: &str| text.trim().lines().next().unwrap_or_default().to_owned();
             let own = manual.map(|it| (first_line(&it.syntax_example), first_line(&it.description)));

@@ -3,6 +3,7 @@
 //! The partial state is DataFusion's: the value, each order key, and whether the group has a row. Of rows with equal
 //! keys the first wins.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, UInt32Array, new_null_array};
@@ -27,6 +28,8 @@ pub(super) struct BestRow {
     candidates: KeptRows,
     /// The order keys of the candidates.
     keys: Rows,
+    /// The [`head`] of each group's best key. It decides most comparisons.
+    heads: Vec<u128>,
     /// The candidate of each group. Within a batch, the numbers after all candidates stand for its rows.
     best: Vec<u32>,
 }
@@ -52,6 +55,7 @@ impl BestRow {
             converter,
             candidates,
             keys,
+            heads: vec![],
             best: vec![],
         }))
     }
@@ -61,6 +65,9 @@ impl BestRow {
         let (known, is_ordered) = (self.candidates.len(), columns.len() > 1);
         let keys = self.converter.convert_columns(&columns[1..])?;
         let nulls = columns[0].logical_nulls().filter(|_| self.ignores_nulls);
+        let heads: Vec<u128> = keys.iter().map(|key| head(key.data())).collect();
+        self.heads.resize(if is_ordered { self.best.len() } else { 0 }, 0);
+        let wanted = if self.is_last { Ordering::Greater } else { Ordering::Less };
         let mut improved = Vec::new();
         for (row, group) in groups.iter().enumerate() {
             if is_set.is_some_and(|is_set| !is_set.value(row)) || nulls.as_ref().is_some_and(|it| it.is_null(row)) {
@@ -69,14 +76,17 @@ impl BestRow {
             let best = self.best[*group] as usize;
             let is_better = best == NONE as usize
                 || if is_ordered {
-                    let key = best.checked_sub(known).map_or_else(|| self.keys.row(best), |row| keys.row(row));
-                    if self.is_last { keys.row(row) > key } else { keys.row(row) < key }
+                    let key = || best.checked_sub(known).map_or_else(|| self.keys.row(best), |row| keys.row(row));
+                    heads[row].cmp(&self.heads[*group]).then_with(|| keys.row(row).cmp(&key())) == wanted
                 } else {
                     self.is_last
                 };
             if is_better {
                 improved.extend((best < known).then_some(*group));
                 self.best[*group] = (known + row) as u32;
+                if is_ordered {
+                    self.heads[*group] = heads[row];
+                }
             }
         }
         let renumber =
@@ -97,6 +107,20 @@ impl BestRow {
         let columns = self.candidates.take(&kept, usize::MAX)?;
         self.keys = self.converter.convert_columns(&columns[1..])?;
         self.candidates.push(columns)
+    }
+}
+
+/// The first bytes of a key, as a number of the same order.
+#[inline]
+fn head(key: &[u8]) -> u128 {
+    match (key.first_chunk(), key.first_chunk(), key.last_chunk()) {
+        (Some(first), ..) => u128::from_be_bytes(*first),
+        // The two words overlap. A number with its NULL flag has nine bytes.
+        (None, Some(first), Some(last)) => {
+            u128::from(u64::from_be_bytes(*first)) << 64
+                | u128::from(u64::from_be_bytes(*last)) << (128 - 8 * key.len())
+        }
+        _ => key.iter().zip((0..16).rev()).fold(0, |head, (byte, place)| head | u128::from(*byte) << (8 * place)),
     }
 }
 
@@ -139,6 +163,8 @@ impl GroupsAccumulator for BestRow {
 
     fn size(&self) -> usize {
         // The keys are held twice.
-        2 * self.candidates.bytes() + (self.candidates.len() + self.best.len()) * size_of::<usize>()
+        2 * self.candidates.bytes()
+            + (self.candidates.len() + self.best.len()) * size_of::<usize>()
+            + size_of_val(&self.heads[..])
     }
 }

@@ -27,7 +27,7 @@ pub(super) enum KeyIndex {
 }
 
 /// The rows whose keys were found, in order, and the numbers of those keys.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct FoundKeys {
     pub rows: Vec<u32>,
     pub numbers: Vec<u32>,

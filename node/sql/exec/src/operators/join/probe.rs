@@ -67,7 +67,7 @@ struct ProbedBatch<'a> {
     table: &'a JoinTable,
     batch: &'a RecordBatch,
     found: FoundKeys,
-    /// It takes the place of `found` in a join without an equality.
+    /// It takes the place of `found`, if the table has an index for it.
     search: Option<Search<'a>>,
     /// The next of the found rows, and the next of its build rows.
     next_found: usize,
@@ -80,7 +80,8 @@ struct ProbedBatch<'a> {
 
 impl<'a> ProbedBatch<'a> {
     fn new(join: &'a HashJoin, table: &'a JoinTable, batch: &'a RecordBatch) -> DfResult<Self> {
-        let (found, search) = (table.find(join, batch)?, table.search(join, batch)?);
+        let found = table.find(join, batch)?;
+        let search = table.search(join, batch, &found)?;
         let rows_max = batch_rows(table.row_bytes + row_bytes(batch) / batch.num_rows().max(1));
         Ok(Self {
             join,

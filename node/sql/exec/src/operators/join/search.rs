@@ -1,4 +1,4 @@
-//! Finds the build rows that pass the comparisons of a join without an equality.
+//! Finds the build rows that pass the comparisons of a join, among all rows or among those of one key.
 //!
 //! The rows are sorted by one compared column, so those that pass its comparison are a prefix. A tree of maxima over a
 //! second column skips the parts of that prefix which fail the second comparison. A probe row takes logarithmic time
@@ -14,8 +14,9 @@ use arrow::buffer::NullBuffer;
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Float64Type, Int64Type, UInt64Type};
 use arrow::row::{RowConverter, Rows, SortField};
-use datafusion::common::Result as DfResult;
+use datafusion::common::{JoinSide, Result as DfResult};
 
+use super::key_index::FoundKeys;
 use super::row_pairs::RowPairs;
 
 /// A node of the tree covers so many nodes of the level below, as a power of two.
@@ -28,6 +29,8 @@ pub(super) struct Comparison {
     /// Whether the build key must be the lesser one.
     pub is_less: bool,
     pub is_strict: bool,
+    /// The side whose NULL passes. Some other pairs may then be found too.
+    pub passes_null: Option<JoinSide>,
 }
 
 /// The indexes of a build side. A pair matches if it passes both comparisons of any alternative.
@@ -35,15 +38,21 @@ pub(super) struct Comparison {
 pub(super) struct SearchIndex {
     rankings: Vec<Ranking>,
     alternatives: Vec<SortedRows>,
+    /// Whether the matches of a row must come in the order of the build side.
+    keeps_order: bool,
 }
+
+/// The start of each group among some rows, and then their end; and those rows.
+pub(super) type Groups<'a> = (&'a [u32], &'a [u32]);
 
 /// The matches of one batch of the probe side.
 pub(super) struct Search<'a> {
     index: &'a SearchIndex,
     keys: Vec<Ranks>,
     matches_max: usize,
-    next_row: usize,
-    rows: usize,
+    /// The probe rows, each with its group, and the next of them.
+    found: FoundKeys,
+    next: usize,
     /// The matches of the latest row that have not been returned.
     pending: Vec<u32>,
 }
@@ -66,16 +75,17 @@ struct Ranks {
     nulls: Option<NullBuffer>,
 }
 
-/// The build rows without NULL in the compared keys. Ranks are inverted as needed, so that the first must be at most a
+/// The build rows that can pass, group by group. Ranks are inverted as needed, so that the first must be at most a
 /// limit, and the second at least one.
 #[derive(Debug)]
 struct SortedRows {
     comparisons: [Comparison; 2],
+    starts: Vec<usize>,
     rows: Vec<u32>,
     firsts: Vec<i64>,
     /// The second ranks, and then the levels of their maxima.
     tree: Vec<Vec<i64>>,
-    /// The greatest second rank up to each row.
+    /// The greatest second rank in its group up to each row.
     running_max: Vec<i64>,
 }
 
@@ -86,29 +96,29 @@ pub(super) fn is_searchable(of: &DataType) -> bool {
 }
 
 impl SearchIndex {
-    pub(super) fn new(keys: &[ArrayRef], alternatives: &[[Comparison; 2]]) -> DfResult<Self> {
+    /// Without `groups`, all rows are in group 0.
+    pub(super) fn new(
+        keys: &[ArrayRef],
+        alternatives: &[[Comparison; 2]],
+        groups: Option<Groups<'_>>,
+    ) -> DfResult<Self> {
         let rankings = keys.iter().map(Ranking::new).collect::<DfResult<Vec<_>>>()?;
         let ranks = rank_all(&rankings, keys)?;
-        Ok(Self { rankings, alternatives: alternatives.iter().map(|both| SortedRows::new(*both, &ranks)).collect() })
+        let all = Vec::from_iter(0..if groups.is_some() { 0 } else { keys[0].len() as u32 });
+        let (keeps_order, bounds) = (groups.is_some() || alternatives.len() > 1, [0, all.len() as u32]);
+        let sort = |both: &[Comparison; 2]| SortedRows::new(*both, &ranks, groups.unwrap_or((&bounds, &all)));
+        Ok(Self { rankings, alternatives: alternatives.iter().map(sort).collect(), keeps_order })
     }
 
-    /// Begins to search for the rows with these keys. Each gets all its matches, or at least `matches_max`.
-    pub(super) fn search(&self, keys: &[ArrayRef], matches_max: usize) -> DfResult<Search<'_>> {
-        let rows = keys.first().map_or(0, |key| key.len());
-        Ok(Search {
-            index: self,
-            keys: rank_all(&self.rankings, keys)?,
-            matches_max,
-            next_row: 0,
-            rows,
-            pending: vec![],
-        })
+    /// Begins to search for the found rows. Each gets all its matches, or at least `matches_max`.
+    pub(super) fn search(&self, keys: &[ArrayRef], found: FoundKeys, matches_max: usize) -> DfResult<Search<'_>> {
+        Ok(Search { index: self, keys: rank_all(&self.rankings, keys)?, matches_max, found, next: 0, pending: vec![] })
     }
 }
 
 impl Search<'_> {
     pub(super) fn has_ended(&self) -> bool {
-        self.next_row == self.rows && self.pending.is_empty()
+        self.next == self.found.rows.len() && self.pending.is_empty()
     }
 
     /// Lists the next pairs, in the order of the probe side.
@@ -120,54 +130,89 @@ impl Search<'_> {
             }
             let kept = self.pending.len().saturating_sub(count_max - pairs.build.len());
             pairs.build.extend(self.pending.drain(kept..).rev());
-            pairs.probe.resize(pairs.build.len(), self.next_row as u32 - 1);
+            pairs.probe.resize(pairs.build.len(), self.found.rows[self.next - 1]);
         }
         pairs
     }
 
     fn search_next_row(&mut self) {
+        let probe = (self.found.rows[self.next] as usize, self.found.numbers[self.next] as usize);
         for alternative in &self.index.alternatives {
-            alternative.find(&self.keys, self.next_row, self.matches_max, &mut self.pending);
+            alternative.find(&self.keys, probe, self.matches_max, &mut self.pending);
         }
-        if self.index.alternatives.len() > 1 {
+        if self.index.keeps_order {
             self.pending.sort_unstable_by(|one, other| other.cmp(one));
             self.pending.dedup();
         }
-        self.next_row += 1;
+        self.next += 1;
+    }
+}
+
+impl Comparison {
+    /// The rank of a build row, which passes if that is at most the limit.
+    #[inline]
+    fn rank(self, keys: &[Ranks], row: usize) -> Option<i64> {
+        let of_null = || self.passes_null.map(|side| if side == JoinSide::Left { i64::MIN } else { i64::MAX });
+        keys[self.key].get(row, !self.is_less).or_else(of_null)
+    }
+
+    /// The limit that a probe row sets.
+    #[inline]
+    fn limit(self, keys: &[Ranks], row: usize) -> Option<i64> {
+        match keys[self.key].get(row, !self.is_less) {
+            None if self.passes_null == Some(JoinSide::Right) => Some(i64::MAX),
+            rank => {
+                rank.and_then(|rank| rank.checked_sub(self.is_strict.into())).or(self.passes_null.and(Some(i64::MIN)))
+            }
+        }
     }
 }
 
 impl SortedRows {
-    fn new(comparisons: [Comparison; 2], keys: &[Ranks]) -> Self {
+    fn new(comparisons: [Comparison; 2], keys: &[Ranks], (bounds, grouped): Groups<'_>) -> Self {
         let [first, second] = comparisons;
-        let entry = |row: usize| {
-            let ranks = (keys[first.key].get(row, !first.is_less)?, keys[second.key].get(row, second.is_less)?);
-            Some((ranks.0, row as u32, ranks.1))
-        };
-        let mut entries: Vec<_> = (0..keys[first.key].values.len()).filter_map(entry).collect();
-        entries.sort_unstable();
+        let entry = |row: &u32| Some((first.rank(keys, *row as usize)?, *row, !second.rank(keys, *row as usize)?));
+        let (mut entries, mut starts, mut running_max) = (Vec::new(), vec![0], Vec::new());
+        for [start, end] in bounds.array_windows() {
+            let known = entries.len();
+            entries.extend(grouped[*start as usize..*end as usize].iter().filter_map(entry));
+            entries[known..].sort_unstable();
+            running_max.extend(entries[known..].iter().scan(i64::MIN, |max, (.., rank)| {
+                *max = (*max).max(*rank);
+                Some(*max)
+            }));
+            starts.push(entries.len());
+        }
         let (firsts, rows, seconds): (Vec<_>, Vec<_>, Vec<_>) = entries.into_iter().collect();
-        let greater = |max: &mut i64, rank: &i64| {
-            *max = (*max).max(*rank);
-            Some(*max)
-        };
-        let running_max = seconds.iter().scan(i64::MIN, greater).collect();
         let maxima = |level: &Vec<i64>| {
             let nodes =
                 level.as_chunks::<{ 1 << FAN_OUT_BITS }>().0.iter().filter_map(|node| node.iter().max().copied());
             Some(nodes.collect::<Vec<_>>()).filter(|nodes| !nodes.is_empty())
         };
-        Self { comparisons, rows, firsts, tree: std::iter::successors(Some(seconds), maxima).collect(), running_max }
+        Self {
+            comparisons,
+            starts,
+            rows,
+            firsts,
+            tree: std::iter::successors(Some(seconds), maxima).collect(),
+            running_max,
+        }
     }
 
-    /// Appends the matches of a probe row, from the last to the first. Returns the number of steps, if it has searched.
-    fn find(&self, keys: &[Ranks], row: usize, matches_max: usize, found: &mut Vec<u32>) -> Option<usize> {
+    /// Appends the matches of a probe row in a group, last first. Returns the number of steps, if it has searched.
+    fn find(
+        &self,
+        keys: &[Ranks],
+        (row, group): (usize, usize),
+        matches_max: usize,
+        found: &mut Vec<u32>,
+    ) -> Option<usize> {
         let [first, second] = self.comparisons;
-        let most = keys[first.key].get(row, !first.is_less)?.checked_sub(first.is_strict.into())?;
-        let least = keys[second.key].get(row, second.is_less)?.checked_add(second.is_strict.into())?;
-        let (seconds, mut end) = (&self.tree[0][..], self.firsts.partition_point(|rank| *rank <= most));
+        let (most, least) = (first.limit(keys, row)?, !second.limit(keys, row)?);
+        let (seconds, start) = (&self.tree[0][..], self.starts[group]);
+        let mut end = start + self.firsts[start..self.starts[group + 1]].partition_point(|rank| *rank <= most);
         let mut steps = 0;
-        while end > 0 && self.running_max[end - 1] >= least && found.len() < matches_max {
+        while end > start && self.running_max[end - 1] >= least && found.len() < matches_max {
             steps += 1;
             if seconds[end - 1] >= least {
                 found.push(self.rows[end - 1]);
@@ -248,11 +293,12 @@ mod tests {
         const ROWS: i64 = 100_000;
         let ranks = |values| Ranks { values, nulls: None };
         let ends = (0..ROWS).map(|start| if start == 1 { ROWS } else { start }).collect();
-        let comparisons = [0, 1].map(|key| Comparison { key, is_less: key == 0, is_strict: false });
-        let index = SortedRows::new(comparisons, &[ranks((0..ROWS).collect()), ranks(ends)]);
+        let comparisons = [0, 1].map(|key| Comparison { key, is_less: key == 0, is_strict: false, passes_null: None });
+        let all = Vec::from_iter(0..ROWS as u32);
+        let index = SortedRows::new(comparisons, &[ranks((0..ROWS).collect()), ranks(ends)], (&[0, ROWS as u32], &all));
         for point in (2..ROWS).step_by(997) {
             let mut found = Vec::new();
-            let steps = index.find(&[ranks(vec![point]), ranks(vec![point])], 0, usize::MAX, &mut found);
+            let steps = index.find(&[ranks(vec![point]), ranks(vec![point])], (0, 0), usize::MAX, &mut found);
             assert_eq!(found, [point as u32, 1]);
             assert!(steps < Some(130), "{steps:?} steps for {point}");
         }

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch, UInt32Array, new_empty_array};
+use arrow::array::{ArrayRef, NullArray, RecordBatch, UInt32Array, new_empty_array};
 use arrow::buffer::BooleanBuffer;
 use arrow::compute::kernels::cmp::eq;
 use arrow::compute::{cast, concat, take};
-use datafusion::common::{JoinType, Result as DfResult, internal_datafusion_err, internal_err, resources_err};
+use datafusion::common::{
+    JoinSide, JoinType, Result as DfResult, internal_datafusion_err, internal_err, resources_err,
+};
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
@@ -16,6 +18,7 @@ use shoal_arrow::kernels::{PREFETCH_ROWS, prefetch, rows_ahead};
 
 use super::HashJoin;
 use super::build_column::BuildColumn;
+use super::comparisons::SearchedKeys;
 use super::key_codes::KeyCoder;
 use super::key_index::{FoundKeys, KeyIndex};
 use super::search::{Search, SearchIndex};
@@ -27,6 +30,8 @@ const TABLE_ROW_BYTES: usize = 32;
 
 /// Rows and the slots of their index are numbered in 32 bits.
 const ROWS_MAX: usize = 1 << 31;
+
+const SEARCHED_GROUP_ROWS_MIN: u64 = 16;
 
 /// If two keys have one hash, all are hashed again with another seed. Even one such pair is very rare.
 const SEEDS: u64 = 8;
@@ -45,8 +50,7 @@ pub struct JoinTable {
     /// The mean size of a row in `columns`.
     pub(super) row_bytes: usize,
     keys: IndexedKeys,
-    /// It replaces `keys`, which is then empty.
-    search: Option<SearchIndex>,
+    pub(super) search: Option<SearchIndex>,
     _memory: MemoryReservation,
 }
 
@@ -80,7 +84,7 @@ impl JoinTable {
         let (mut key_parts, mut parts) = (vec![Vec::new(); join.build_keys.len()], vec![Vec::new(); read.len()]);
         let mut rows = 0;
         while let Some(batch) = input.try_next().await? {
-            memory.try_grow(table_bytes(&batch) + batch.num_rows() * join.index_row_bytes())?;
+            memory.try_grow(table_bytes(&batch))?;
             rows += batch.num_rows();
             for (parts, key) in key_parts.iter_mut().zip(stored_keys(&join.build_keys, &batch)?) {
                 parts.push(without_waste(key));
@@ -96,13 +100,25 @@ impl JoinTable {
         for (parts, at) in parts.into_iter().zip(read) {
             columns[at] = Some(joined(parts)?.unwrap_or_else(|| new_empty_array(fields[at].data_type())));
         }
-        let mut keys: Vec<_> =
-            key_parts.into_iter().filter_map(|parts| joined(parts).transpose()).collect::<DfResult<_>>()?;
+        let keys = key_parts.into_iter().filter_map(|parts| joined(parts).transpose()).collect::<DfResult<_>>()?;
+        let keys = IndexedKeys::new(keys)?;
         let row_bytes = columns.iter().flatten().map(|column| value_bytes(column)).sum::<usize>() / rows.max(1);
+        let index = |searched: &SearchedKeys, groups| {
+            memory.try_grow(rows * join.index_row_bytes())?;
+            let column = |column: &Option<ArrayRef>| column.clone().unwrap_or_else(|| Arc::new(NullArray::new(rows)));
+            let batch = RecordBatch::try_from_iter(columns.iter().map(|it| ("", column(it))))?;
+            SearchIndex::new(&searched.evaluate(JoinSide::Left, &batch)?, &searched.alternatives, groups)
+        };
+        let search = match (&join.searched, &keys.rows) {
+            (Some(searched), _) if join.needs_search() && rows > 0 => Some(index(searched, None)?),
+            // The join has the same rows in the same order without it, so it may fail.
+            (Some(searched), KeyRows::Many { starts, rows }) if has_large_groups(starts) => {
+                index(searched, Some((&starts[..], &rows[..]))).ok()
+            }
+            _ => None,
+        };
         let columns = columns.into_iter().map(|column| column.map(BuildColumn::new)).collect();
-        let is_searched = !join.searched.is_empty() && !keys.is_empty();
-        let search = is_searched.then(|| SearchIndex::new(&std::mem::take(&mut keys), &join.searched)).transpose()?;
-        Ok(Self { columns, rows, row_bytes, keys: IndexedKeys::new(keys)?, search, _memory: memory })
+        Ok(Self { columns, rows, row_bytes, keys, search, _memory: memory })
     }
 
     pub(super) fn column(&self, index: usize) -> DfResult<&BuildColumn> {
@@ -114,20 +130,28 @@ impl JoinTable {
         &self.keys.rows
     }
 
-    /// Begins the search for the matches of a probe batch, in a join without an equality.
-    pub(super) fn search(&self, join: &HashJoin, batch: &RecordBatch) -> DfResult<Option<Search<'_>>> {
+    /// Begins the search for the matches of the found rows of a probe batch, if the table has an index for that.
+    pub(super) fn search(
+        &self,
+        join: &HashJoin,
+        batch: &RecordBatch,
+        found: &FoundKeys,
+    ) -> DfResult<Option<Search<'_>>> {
         use JoinType::{RightAnti, RightMark, RightSemi};
+        let (Some(index), Some(searched)) = (&self.search, &join.searched) else { return Ok(None) };
         let needs_one = join.filter.is_none() && matches!(join.join_type, RightSemi | RightAnti | RightMark);
-        let search = |index| {
-            SearchIndex::search(index, &stored_keys(&join.probe_keys, batch)?, if needs_one { 1 } else { usize::MAX })
-        };
-        self.search.as_ref().map(search).transpose()
+        let keys = searched.evaluate(JoinSide::Right, batch);
+        let search = keys.and_then(|keys| index.search(&keys, found.clone(), if needs_one { 1 } else { usize::MAX }));
+        if join.needs_search() { search.map(Some) } else { Ok(search.ok()) }
     }
 
-    /// Finds the rows of a probe batch whose keys the table has.
+    /// Finds the rows of a probe batch whose keys the table has. Without keys, those are all.
     pub(super) fn find(&self, join: &HashJoin, batch: &RecordBatch) -> DfResult<FoundKeys> {
-        if self.rows == 0 || self.search.is_some() {
+        if self.rows == 0 {
             return Ok(FoundKeys::default());
+        }
+        if join.needs_search() {
+            return Ok(FoundKeys { rows: (0..batch.num_rows() as u32).collect(), numbers: vec![0; batch.num_rows()] });
         }
         let keys = stored_keys(&join.probe_keys, batch)?;
         let found = self.keys.index.find(&self.keys.coder.codes(&keys));
@@ -228,6 +252,12 @@ impl KeyRows {
             Self::Many { starts, rows } => &rows[starts[key] as usize..starts[key + 1] as usize],
         }
     }
+}
+
+/// Whether a row shares its key with so many others, on average, that a search among them pays.
+fn has_large_groups(starts: &[u32]) -> bool {
+    let pairs: u64 = starts.array_windows().map(|[start, end]| u64::from(end - start).pow(2)).sum();
+    pairs >= SEARCHED_GROUP_ROWS_MIN * u64::from(starts[starts.len() - 1]).max(1)
 }
 
 fn stored_keys(exprs: &[Arc<dyn PhysicalExpr>], batch: &RecordBatch) -> DfResult<Vec<ArrayRef>> {

@@ -9,7 +9,7 @@ use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::logical_expr::Operator;
-use datafusion::physical_expr::expressions::{BinaryExpr, Column};
+use datafusion::physical_expr::expressions::{BinaryExpr, Column, IsNullExpr, lit};
 use datafusion::physical_plan::joins::{HashJoinExecBuilder, NestedLoopJoinExec, PartitionMode};
 use futures::{StreamExt, TryStreamExt};
 use shoal_arrow::cancellation::Cancellation;
@@ -199,6 +199,7 @@ async fn rows_without_a_match_carry_no_text() {
 }
 
 /// Builds a filter from terms such as `b1 <= p2`, which compares column 1 of the build side with column 2 of the probe side.
+/// A NULL passes in a column with a question mark.
 fn comparison_filter(condition: &str, sides: &[Arc<dyn ExecutionPlan>; 2]) -> JoinFilter {
     let columns = [JoinSide::Left, JoinSide::Right].map(|side| [0, 1, 2].map(|index| ColumnIndex { index, side }));
     let fields: Vec<_> = sides.iter().flat_map(|side| side.schema().fields().to_vec()).collect();
@@ -210,7 +211,12 @@ fn comparison_filter(condition: &str, sides: &[Arc<dyn ExecutionPlan>; 2]) -> Jo
     let term = |text: &str| {
         let words: Vec<_> = text.split(' ').collect();
         let operators = [Operator::Eq, Operator::NotEq, Operator::Lt, Operator::LtEq, Operator::Gt, Operator::GtEq];
-        join(column(words[0]), operators.into_iter().find(|it| it.to_string() == words[1]).unwrap(), column(words[2]))
+        let [left, right] = [words[0], words[2]].map(|name| column(name.trim_end_matches('?')));
+        let compared = join(left, operators.into_iter().find(|it| it.to_string() == words[1]).unwrap(), right);
+        match words.iter().find_map(|name| name.strip_suffix('?')) {
+            Some(name) => join(Arc::new(IsNullExpr::new(column(name))), Operator::Or, compared),
+            None => compared,
+        }
     };
     let all =
         |text: &str| text.split(" and ").map(term).reduce(|left, right| join(left, Operator::And, right)).unwrap();
@@ -266,6 +272,9 @@ async fn joins_without_an_equality_have_the_rows_of_a_nested_loop() {
         "b1 > p1 and p2 > b1",
         "b1 < p1 and b2 < p2 and b0 != p0",
         "p1 >= b2",
+        "b1 <= p1 and p2 < b2?",
+        "b1 >= p1 and b2 < p2?",
+        "b1? < p1 and b2? >= p1",
         "b1 = p1 or p2 = b2",
         "b1 = p2 and b0 < p0 or b2 < p1 and b1 > p1 or b0 = p0",
     ];
@@ -293,4 +302,31 @@ async fn a_search_takes_empty_sides_many_matches_and_too_many_rows() {
         1 << 30,
     )
     .await;
+}
+
+#[tokio::test]
+async fn an_interval_within_a_key_has_the_rows_of_a_filter_in_their_order() {
+    let conditions = ["b1 <= p1 and p1 < b2?", "b1 >= p1 and b2 < p2? and b0 != p0", "b1 < p2 and b2 > p1"];
+    let types = [DataType::Int64, DataType::Float64, DataType::Utf8, DataType::Decimal128(30, 2)];
+    for (seed, (condition, join_type)) in conditions.iter().flat_map(|it| JOIN_TYPES.map(|of| (it, of))).enumerate() {
+        let of = &types[seed % types.len()];
+        let sides = [side_of_pairs(200, seed as u64, of), side_of_pairs(30, 100 + seed as u64, of)];
+        let key = |count: i64| Arc::new(BinaryExpr::new(Arc::new(Column::new("c0", 0)), Operator::Modulo, lit(count)));
+        let [build, probe] = sides.clone();
+        let builder = HashJoinExecBuilder::new(build, probe, vec![(key(3), key(4))], join_type);
+        let builder = builder.with_partition_mode(PartitionMode::CollectLeft);
+        let planned = builder.with_filter(Some(comparison_filter(condition, &sides))).build().unwrap();
+        let searching = HashJoin::of(&planned).unwrap();
+        let filtering = HashJoin { searched: None, ..Arc::into_inner(HashJoin::of(&planned).unwrap()).unwrap() };
+        let mut rows = Vec::new();
+        for join in [searching, Arc::new(filtering)] {
+            let [build, probe] = sides.each_ref().map(|side| side.execute(0, Arc::default()).unwrap().boxed());
+            let memory = MemoryConsumer::new("a join").register(TaskContext::default().memory_pool());
+            let table = JoinTable::build(&join, build, memory).await.unwrap();
+            assert_eq!(table.search.is_some(), rows.is_empty());
+            let batches: Vec<_> = join.probe(Arc::new(table), probe).try_collect().await.unwrap();
+            rows.push(lines(&planned.schema(), &batches));
+        }
+        assert!(rows[0] == rows[1], "{join_type} on {condition}, seed {seed}");
+    }
 }

@@ -10,12 +10,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::{Transformed, TransformedResult};
-use datafusion::common::{JoinSide, Result as DfResult, internal_datafusion_err};
+use datafusion::common::{Result as DfResult, internal_datafusion_err};
 use datafusion::execution::memory_pool::MemoryConsumer;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::Operator;
-use datafusion::physical_expr::expressions::{BinaryExpr, Column};
-use datafusion::physical_expr::{PhysicalExpr, conjunction_opt, split_conjunction};
+use datafusion::physical_expr::expressions::BinaryExpr;
+use datafusion::physical_expr::{conjunction_opt, split_conjunction};
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::joins::NestedLoopJoinExec;
 use datafusion::physical_plan::joins::utils::JoinFilter;
@@ -26,7 +26,7 @@ use shoal_arrow::cancellation::Cancellation;
 use shoal_arrow::replacing_plan_methods;
 use shoal_arrow::walk::Walk;
 
-use super::search::{Comparison, is_searchable};
+use super::comparisons::{Alternative, Expression, Operands, SearchedKeys};
 use super::{HashJoin, JoinTable, output_columns, table_bytes};
 use crate::operators::streamed_input::StreamedInput;
 use crate::operators::yielding::yielding;
@@ -37,8 +37,6 @@ const BUILD_SHARE: u64 = 3;
 
 /// Each alternative has an index of its own.
 const ALTERNATIVES_MAX: usize = 8;
-
-type Expression = Arc<dyn PhysicalExpr>;
 
 /// Replaces the nested loop joins whose filter compares a column of one side with a column of the other.
 pub fn with_search_joins(
@@ -61,17 +59,18 @@ pub(super) fn search_join(planned: &NestedLoopJoinExec) -> Option<Arc<HashJoin>>
     }
     let filter = planned.filter()?;
     let terms = split_conjunction(filter.expression());
-    let of_all = Alternative::of(&terms, filter);
+    let of_all = Alternative::of(&terms, filter, Operands::Columns);
     let of_one = |term: &&Expression| {
         let alternatives = split_disjunction(term).into_iter();
-        let alternatives: Vec<_> =
-            alternatives.map(|it| Alternative::of(&split_conjunction(it), filter)).collect::<Option<_>>()?;
+        let alternatives: Vec<_> = alternatives
+            .map(|it| Alternative::of(&split_conjunction(it), filter, Operands::Columns))
+            .collect::<Option<_>>()?;
         (2..=ALTERNATIVES_MAX).contains(&alternatives.len()).then_some(alternatives)
     };
     // One inequality passes about half of all pairs.
     let chosen = terms.iter().enumerate().find_map(|(at, term)| Some((at, of_one(term)?)));
     let (alternatives, rest) = match (of_all, chosen) {
-        (Some(one), chosen) if one.comparisons.len() == 2 || chosen.is_none() => {
+        (Some(one), chosen) if one.has_two_comparisons() || chosen.is_none() => {
             let rest = one.rest.clone();
             (vec![one], rest)
         }
@@ -82,87 +81,19 @@ pub(super) fn search_join(planned: &NestedLoopJoinExec) -> Option<Arc<HashJoin>>
             (alternatives, rest.map(|(_, term)| Arc::clone(term)).collect())
         }
     };
-    let (mut build_keys, mut probe_keys) = (Vec::new(), Vec::new());
-    let mut add_key = |term: &ComparedColumns| {
-        let column = |index| Arc::new(Column::new("key", index)) as Expression;
-        build_keys.push(column(term.build));
-        probe_keys.push(column(term.probe));
-        Comparison { key: build_keys.len() - 1, is_less: term.is_less, is_strict: term.is_strict }
-    };
-    let both = |alternative: &Alternative| match &alternative.comparisons[..] {
-        [first, second] if (first.build, first.probe) != (second.build, second.probe) => {
-            [add_key(first), add_key(second)]
-        }
-        all => {
-            let (first, last) = (add_key(&all[0]), all[all.len() - 1]);
-            [first, Comparison { is_less: last.is_less, is_strict: last.is_strict, ..first }]
-        }
-    };
-    let searched = alternatives.iter().map(both).collect();
     let with_columns = |rest| JoinFilter::new(rest, filter.column_indices().to_vec(), Arc::clone(filter.schema()));
     let sides = [planned.left(), planned.right()].map(|side| side.schema());
     Some(Arc::new(HashJoin {
         join_type: *planned.join_type(),
         columns: output_columns(&sides, *planned.join_type(), planned.projection().as_deref())?,
         build_schema: planned.left().schema(),
-        build_keys,
-        probe_keys,
-        searched,
+        build_keys: Vec::new(),
+        probe_keys: Vec::new(),
+        searched: Some(SearchedKeys::new(&alternatives)),
         filter: conjunction_opt(rest).map(with_columns),
         schema: planned.schema(),
         has_limit: false,
     }))
-}
-
-/// One or two comparisons of a conjunction, and its other terms.
-struct Alternative {
-    comparisons: Vec<ComparedColumns>,
-    rest: Vec<Expression>,
-}
-
-#[derive(Clone, Copy)]
-struct ComparedColumns {
-    build: usize,
-    probe: usize,
-    is_less: bool,
-    is_strict: bool,
-}
-
-impl Alternative {
-    /// Prefers an equality, and then two bounds from opposite directions.
-    fn of(terms: &[&Expression], filter: &JoinFilter) -> Option<Self> {
-        let mut found: Vec<_> = (0..terms.len()).filter_map(|at| Some((at, comparisons(terms[at], filter)?))).collect();
-        found.sort_by_key(|(_, comparisons)| comparisons.len() == 1);
-        let first = found.first()?.1.clone();
-        found[1..].sort_by_key(|(_, other)| other[0].is_less == first[0].is_less);
-        found.truncate(3 - first.len());
-        let rest = terms.iter().enumerate().filter(|(at, _)| found.iter().all(|(used, _)| used != at));
-        let rest = rest.map(|(_, term)| Arc::clone(term)).collect();
-        Some(Self { rest, comparisons: found.into_iter().flat_map(|(_, comparisons)| comparisons).collect() })
-    }
-}
-
-/// An equality is two comparisons. The planner has moved other operands than columns below the join.
-fn comparisons(term: &Expression, filter: &JoinFilter) -> Option<Vec<ComparedColumns>> {
-    let term = term.downcast_ref::<BinaryExpr>()?;
-    let operand = |operand: &Expression| {
-        let at = operand.downcast_ref::<Column>()?.index();
-        Some((filter.column_indices().get(at)?, filter.schema().field(at).data_type()))
-    };
-    let ((left, left_type), (right, right_type)) = (operand(term.left())?, operand(term.right())?);
-    let (build, probe, operator) = match (left.side, right.side) {
-        _ if left_type != right_type || !is_searchable(left_type) => return None,
-        (JoinSide::Left, JoinSide::Right) => (left.index, right.index, *term.op()),
-        (JoinSide::Right, JoinSide::Left) => (right.index, left.index, term.op().swap()?),
-        _ => return None,
-    };
-    let comparison = |is_less, is_strict| ComparedColumns { build, probe, is_less, is_strict };
-    Some(match operator {
-        Operator::Eq => vec![comparison(true, false), comparison(false, false)],
-        Operator::Lt | Operator::LtEq => vec![comparison(true, operator == Operator::Lt)],
-        Operator::Gt | Operator::GtEq => vec![comparison(false, operator == Operator::Gt)],
-        _ => return None,
-    })
 }
 
 fn split_disjunction(term: &Expression) -> Vec<&Expression> {

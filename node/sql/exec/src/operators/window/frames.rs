@@ -28,6 +28,8 @@ pub enum FrameEdge {
     Range {
         distance: i64,
         is_end: bool,
+        /// Whether the distance counts groups of peers instead.
+        in_groups: bool,
     },
     PeersEnd,
     PartitionEnd,

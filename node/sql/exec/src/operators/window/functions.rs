@@ -9,6 +9,7 @@ use arrow::compute::nullif;
 use datafusion::common::Result as DfResult;
 use datafusion::common::cast::as_boolean_array;
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 
 use super::frames::{Frame, FrameEdge, RowPlaces};
 use super::values::{FrameValue, ValuePicker};
@@ -27,18 +28,18 @@ pub enum WindowFunction {
     /// A row that fails the filter counts as NULL.
     Aggregate {
         aggregate: Arc<dyn FrameAggregate>,
-        argument: Arc<dyn PhysicalExpr>,
+        arguments: Vec<Arc<dyn PhysicalExpr>>,
         filter: Option<Arc<dyn PhysicalExpr>>,
         frame: Frame,
     },
 }
 
-/// Aggregates one column over frames.
+/// Aggregates columns over frames. It leaves out the rows with a NULL.
 pub trait FrameAggregate: Debug + Send + Sync {
     fn boxed_clone(&self) -> Box<dyn FrameAggregate>;
 
     /// Adds the values of the next rows.
-    fn push(&mut self, values: ArrayRef);
+    fn push(&mut self, values: Vec<ArrayRef>);
 
     /// Returns a value for each frame. Frames are ranges of all rows pushed so far, and their edges never move back.
     fn evaluate(&mut self, frames: &[Range<usize>]) -> DfResult<ArrayRef>;
@@ -69,7 +70,7 @@ pub(super) enum WindowEvaluator {
     Value(ValuePicker),
     Aggregate {
         aggregate: Box<dyn FrameAggregate>,
-        argument: Arc<dyn PhysicalExpr>,
+        arguments: Vec<Arc<dyn PhysicalExpr>>,
         filter: Option<Arc<dyn PhysicalExpr>>,
         frame: Frame,
     },
@@ -85,8 +86,8 @@ impl WindowEvaluator {
             WindowFunction::CumeDist => Self::CumeDist,
             WindowFunction::Ntile(tiles) => Self::Ntile(tiles),
             WindowFunction::Value(value) => Self::Value(ValuePicker::new(value)),
-            WindowFunction::Aggregate { aggregate, argument, filter, frame } => {
-                Self::Aggregate { aggregate: aggregate.boxed_clone(), argument, filter, frame }
+            WindowFunction::Aggregate { aggregate, arguments, filter, frame } => {
+                Self::Aggregate { aggregate: aggregate.boxed_clone(), arguments, filter, frame }
             }
         }
     }
@@ -95,13 +96,13 @@ impl WindowEvaluator {
     pub(super) fn push(&mut self, batch: &RecordBatch, first: usize) -> DfResult<()> {
         match self {
             Self::Value(picker) => picker.push(batch, first)?,
-            Self::Aggregate { aggregate, argument, filter, .. } => {
-                let mut values = argument.evaluate(batch)?.into_array(batch.num_rows())?;
+            Self::Aggregate { aggregate, arguments, filter, .. } => {
+                let mut values = evaluate_expressions_to_arrays(&*arguments, batch)?;
                 if let Some(filter) = filter {
                     let passes = filter.evaluate(batch)?.into_array(batch.num_rows())?;
                     let (passes, nulls) = as_boolean_array(&passes)?.clone().into_parts();
                     let passes = nulls.map_or_else(|| passes.clone(), |nulls| &passes & nulls.inner());
-                    values = nullif(&values, &BooleanArray::from(!&passes))?;
+                    values[0] = nullif(&values[0], &BooleanArray::from(!&passes))?;
                 }
                 aggregate.push(values);
             }
