@@ -67,6 +67,7 @@ mod reading;
 mod released;
 mod resume;
 mod simulation;
+mod slow_link;
 #[cfg(feature = "spark")]
 mod spark;
 mod spot;

@@ -1,6 +1,7 @@
 //! A Rust program reads the rows of queries and writes tables, and SQL reads what it writes.
 
 use std::collections::BTreeMap;
+use std::sync::{Barrier, Once};
 
 use chrono::{DateTime, NaiveDate, Utc};
 use serde::{Deserialize, Serialize};
@@ -72,6 +73,43 @@ fn a_query_gives_a_pipeline_its_exact_rows_and_leaves_no_files() {
     }
     let temporary = || runtime.block_on(program.list("_shoal-pending/queries/")).unwrap();
     wait("the rows of the queries to be deleted", || temporary().is_empty().then_some(()));
+}
+
+#[test]
+fn a_scan_is_read_in_place_from_one_snapshot_while_its_engine_dies() {
+    const HASHES: Pipeline<String, (i64, String)> = Pipeline::new("hashes");
+    const ROWS: i64 = 60_000;
+    // The first task tells the test that the job runs, and waits for it.
+    static STARTED: Barrier = Barrier::new(2);
+    static FIRST_ROW: Once = Once::new();
+    let tasks = Tasks::new().pipeline(HASHES, |from, sql| {
+        from.sql(sql).map(|row| {
+            FIRST_ROW.call_once(|| _ = (STARTED.wait(), STARTED.wait()));
+            row
+        })
+    });
+    let (mut mesh, runtime) = (Mesh::of(3), Runtime::new().unwrap());
+    let program = join(&mesh, &runtime, tasks);
+    let rows = format!("SELECT n, md5(n::TEXT) AS hash, [n] AS unused FROM range({ROWS}) t(n)");
+    mesh.peers[0].ok(&["sql", &format!("CREATE TABLE shop.hashes AS {rows}")]);
+    let query = "SELECT n, hash FROM shop.hashes WHERE n % 3 > 0";
+    let expected: Vec<(i64, String)> = runtime.block_on(program.sql(query, ())).unwrap();
+    assert_eq!(expected.len() as i64, ROWS / 3 * 2);
+
+    let job = runtime.block_on(program.submit(HASHES, query.to_owned()).into_future()).unwrap();
+    STARTED.wait();
+    assert_eq!(runtime.block_on(program.list("_shoal-pending/queries/")), Ok(Vec::new()));
+    mesh.peers[0].ok(&["sql", "DELETE FROM shop.hashes WHERE n > 5"]);
+    // The first partition is scanned by the peer with the least id.
+    let id_of = |at: &usize| {
+        let status = mesh.peers[*at].status().unwrap();
+        let own = status["members"].as_array().unwrap().iter().find(|member| member["self"] == true).unwrap();
+        own["id"].as_str().unwrap().parse::<shoal_types::PeerId>().unwrap()
+    };
+    let scanning = (0..3).min_by_key(id_of).unwrap();
+    mesh.peers[scanning].kill();
+    STARTED.wait();
+    assert!(runtime.block_on(job.into_future()).unwrap() == expected);
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -282,6 +282,13 @@ impl Job {
         })
     }
 
+    /// The seconds and the output bytes of all tasks of a stage, judging by those that have finished.
+    pub(crate) fn extrapolated_costs(&self, stage: StageId) -> (Option<f64>, Option<f64>) {
+        let Some(stage) = self.stages.get(stage.0 as usize) else { return (None, None) };
+        let of_all = |mean: Option<f64>| mean.map(|mean| mean * stage.tasks.len() as f64);
+        (of_all(stage.costs.duration()), of_all(stage.costs.output_bytes()))
+    }
+
     /// Makes a change, and starts the tasks that can run after it.
     fn step(&mut self, change: impl FnOnce(&mut Self, &mut Vec<Action>)) -> Vec<Action> {
         let mut actions = Vec::new();

@@ -17,6 +17,7 @@ mod relay;
 mod stage;
 mod task;
 mod task_costs;
+mod workload;
 
 pub use graph::GraphError;
 pub use job::{
@@ -25,3 +26,4 @@ pub use job::{
 };
 pub use peer_loads::{PeerLoad, least_loaded_peers};
 pub use relay::Relay;
+pub use workload::{MeshCapacity, Workload};

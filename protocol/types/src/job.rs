@@ -274,4 +274,11 @@ pub enum JobEvent {
     Ended {
         state: JobState,
     },
+    /// All tasks go to one peer, since a link of this rate would cost more than the others gain.
+    Confined {
+        peer: PeerId,
+        link_bytes_per_second: u64,
+    },
+    /// Tasks go to all peers again.
+    Spread,
 }

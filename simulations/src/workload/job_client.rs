@@ -275,7 +275,8 @@ fn tell_event(world: &World, event: &JobEvent) {
         JobEvent::PeerLost { peer, running, outputs } => {
             (Some(peer), format!("lost by a job, with {} running tasks and {} outputs", running.len(), outputs.len()))
         }
-        JobEvent::Started { .. } | JobEvent::Finished { .. } | JobEvent::Ended { .. } => return,
+        JobEvent::Confined { peer, .. } => (Some(peer), "runs a job alone".to_owned()),
+        JobEvent::Started { .. } | JobEvent::Finished { .. } | JobEvent::Ended { .. } | JobEvent::Spread => return,
     };
     let host: Option<HostId> = peer.and_then(|peer| world.state().by_id.get(peer).copied());
     world.tell(host, what);

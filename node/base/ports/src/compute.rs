@@ -8,7 +8,7 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use shoal_types::{
     Caller, ChunkId, Error, Format, InputPin, JobId, JobPlan, JobTerms, Manifest, ObjectName, OutputId, PeerId,
     ProgramJob, ProgramLog, ProgramOutput, ProgramReport, Query, QuerySource, RemoteFile, Result, ResultKey, StagePlan,
-    StageTraits, TaskReport, TaskSpec, shown_url,
+    StageTraits, TaskId, TaskReport, TaskSpec, shown_url,
 };
 
 use crate::{
@@ -115,6 +115,11 @@ pub trait Compute: Send + Sync {
     /// Encodes the frames of an answer as the blocks that Rust programs read.
     fn answer_as_blocks(&self, _frames: FrameStream) -> FrameStream {
         stream::iter([Err(Error::invalid("this engine gives no rows to Rust programs", ""))]).boxed()
+    }
+
+    /// Runs one partition of a stage of [`Planning::plan_scan`], and yields its rows as such blocks. It keeps nothing.
+    fn scan_blocks(&self, _: TaskId, _fragment: Bytes, _: Arc<dyn TaskIo>) -> FrameStream {
+        stream::iter([Err(Error::bug("this engine plans no scans for Rust programs"))]).boxed()
     }
 
     /// The stores outside the mesh that this engine reads and writes; `None` if it reaches none.
@@ -272,6 +277,13 @@ pub trait Planning: Send + Sync {
             .boxed()
     }
 
+    /// Plans a query for Rust tasks that each read one partition with [`TaskIo::scan_blocks`].
+    ///
+    /// Returns `None` unless the query is one stage, whose partitions give the same rows at each attempt.
+    fn plan_scan(&self, _: QuerySource) -> BoxFuture<'static, Result<Option<(StagePlan, StageTraits)>>> {
+        futures::future::ok(None).boxed()
+    }
+
     /// The job that is planned. A write derives its transaction's id from it.
     fn job(&self) -> Option<JobId> {
         None
@@ -394,6 +406,11 @@ pub trait TaskIo: Send + Sync {
     /// own its blocks. The flag says whether no other peer was asked.
     fn read_remote(&self, file: &RemoteFile, _: Range<u64>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
         futures::future::ready(Err(no_remote(&file.url))).boxed()
+    }
+
+    /// Calls [`Compute::scan_blocks`] here, or on a peer with the engine. A block may be cut into several frames.
+    fn scan_blocks(&self, _: TaskId, _fragment: Bytes) -> BoxFuture<'static, Result<FrameStream>> {
+        futures::future::err(Error::bug("a task cannot scan a table here")).boxed()
     }
 
     /// Like [`TaskIo::store`] for a remote file, which has its URL as soon as it is complete.

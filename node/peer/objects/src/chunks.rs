@@ -2,6 +2,7 @@
 
 pub(crate) mod availability;
 pub(crate) mod circuit_breaker;
+pub(crate) mod deferred;
 pub(crate) mod guard;
 pub(crate) mod hedge_delay;
 pub(crate) mod hedged_read;
@@ -29,6 +30,7 @@ use shoal_types::{ChunkId, HashedChunk};
 use tokio::sync::Semaphore;
 
 use crate::chunks::circuit_breaker::CircuitBreaker;
+use crate::chunks::deferred::DeferredChunks;
 use crate::chunks::guard::ChunkGuard;
 use crate::chunks::hedge_delay::HedgeDelay;
 use crate::chunks::per_peer::PerPeer;
@@ -54,6 +56,7 @@ pub struct Chunks {
     /// Protects chunks here that are in use from deletion.
     pub(crate) guard: ChunkGuard,
     pub(crate) temporary: TemporaryChunks,
+    pub(crate) deferred: DeferredChunks,
     /// Which peers do not acknowledge copies in time.
     pub circuit_breaker: CircuitBreaker,
     /// The memory that clients and the flows of other peers may hold.
@@ -81,6 +84,7 @@ impl Chunks {
             node: node.clone(),
             guard: ChunkGuard::default(),
             temporary: TemporaryChunks::default(),
+            deferred: DeferredChunks::default(),
             circuit_breaker: CircuitBreaker::default(),
             client_budget: ClientBudget::new(node.me),
             first_piece_permits: Semaphore::new(FIRST_PIECES_AT_ONCE),

@@ -1,5 +1,6 @@
 //! The services of a peer, over ports that touch nothing.
 
+mod deferred;
 mod listing;
 mod races;
 mod stored_objects;

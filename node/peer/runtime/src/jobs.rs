@@ -19,6 +19,7 @@
 pub(crate) mod answer;
 pub(crate) mod coordinator;
 pub(crate) mod exchange;
+mod link_rates;
 pub(crate) mod record;
 pub(crate) mod retention;
 pub(crate) mod submission;
@@ -152,6 +153,8 @@ pub(crate) struct Jobs {
     standbys: Standbys,
     own_shipment: OnceLock<OwnShipment>,
     recent_scans: RecentScans,
+    recent_workloads: coordinator::confinement::RecentWorkloads,
+    link_rates: link_rates::LinkRates,
     assigned_tasks: AssignedTasks,
     read_ahead_answers: Arc<Semaphore>,
     is_stopping: AtomicBool,
@@ -220,6 +223,8 @@ impl Jobs {
             own_shipment: OnceLock::new(),
             assigned_tasks: AssignedTasks::default(),
             recent_scans: Default::default(),
+            recent_workloads: Default::default(),
+            link_rates: Default::default(),
             is_stopping: AtomicBool::new(false),
             numbers: AtomicU64::new(0),
             ended: Subscriber::default(),

@@ -288,7 +288,7 @@ impl Drop for Engine {
 }
 
 /// The version of plans. Raise it whenever fragments change, or readers interpret bytes differently.
-const PLANS: u32 = 31;
+const PLANS: u32 = 32;
 
 struct AbortOnDrop<T>(JoinHandle<T>);
 

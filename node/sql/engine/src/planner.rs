@@ -56,16 +56,17 @@ use self::fallback::Fallback;
 use self::rewrites::expand_arrangements::expand_for_stages;
 use self::rewrites::physical_rules::finish_physical_plan;
 use self::rewrites::{
-    broadcast_small_sides, eager_aggregation, partition_pruning, range_sort, scalar_subqueries, top_groups,
+    broadcast_small_sides, eager_aggregation, match_rate, partition_pruning, range_sort, scalar_subqueries, top_groups,
     top_k_threshold,
 };
 pub(crate) use self::stages::balancing::{BalancedInput, Balancing};
+use self::stages::cut_into_stages::StageCutter;
 pub(crate) use self::stages::fragment::{
     Fragment, FragmentBody, JoinKeys, SingleTaskFragment, StageFragment, with_answer_metadata,
 };
 use self::stages::reuse_stages::ReusedStages;
 use self::stages::stage_draft::StageDraft;
-use self::stages::{balancing, cut_into_stages, fragment, reusable, small_streams};
+use self::stages::{balancing, fragment, reusable, small_streams};
 pub(crate) use self::tables::delta_table::FileSelection;
 pub(crate) use self::tables::stored_options::check_reading;
 pub use self::tables::stored_options::{lines_above_rows, stored_csv_options};
@@ -186,6 +187,7 @@ impl Planner {
             task_memory_bytes,
             refutable,
             has_displays: identity.is_none(),
+            selective_joins: Vec::new(),
         };
         *notices = Box::pin(skipped_rows::count_skipped_rows(&context, query, &logical)).await?;
         let is_time_independent =
@@ -202,6 +204,7 @@ impl Planner {
         {
             return Ok(PlannedJob { is_time_independent, ..planned });
         }
+        context.selective_joins = Box::pin(match_rate::selective_joins(&context, &plan)).await?;
         let by_ranges = match matches!(sink, Sink::Answer) {
             true => Box::pin(range_sort::plan_range_sort(&context, &plan, task_memory_bytes)).await?,
             false => None,
@@ -238,9 +241,10 @@ impl PlanningContext<'_> {
     /// Cuts a physical plan into the stages of a job.
     fn cut_into_job(&self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<PlannedJob, Fallback> {
         let may_balance = !balancing::has_programs(&plan);
-        let cut =
-            if self.planning.terms().verifies { cut_into_stages::with_writers_apart } else { cut_into_stages::stages };
-        let mut drafts = cut(plan, is_in_order).map_err(Fallback::SingleTask)?;
+        let mut cutter = StageCutter::default();
+        (cutter.sets_writers_apart, cutter.selective_joins) =
+            (self.planning.terms().verifies, self.selective_joins.clone());
+        let mut drafts = cutter.stages(plan, is_in_order).map_err(Fallback::SingleTask)?;
         if may_balance {
             balancing::balance_stages(&mut drafts, self.planner.config.shuffle_bytes_target);
         }

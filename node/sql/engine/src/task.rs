@@ -1,6 +1,7 @@
 //! Runs one task: one partition of a stage's plan, from its inputs to its buckets.
 
 pub(crate) mod balance;
+mod block_scan;
 mod build_sides;
 mod join_keys;
 mod kept_answer;
@@ -17,6 +18,7 @@ use crate::planner::{
 use crate::session::{SessionResources, runtime_env, task_context};
 use crate::state::Planner;
 use crate::state::oversized_broadcasts::PlanIdentity;
+pub(crate) use block_scan::to_block;
 pub(crate) use build_sides::BuildSides;
 pub(crate) use per_stage::PerStage;
 pub(crate) use template::Templates;

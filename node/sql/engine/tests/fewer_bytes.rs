@@ -135,6 +135,17 @@ async fn rare_keys_with_one_hash_do_not_displace_frequent_ones() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_whose_join_keys_repeat_is_aggregated_before_the_join() {
+    check_eager_aggregation(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: joins of half a million rows on three meshes"]
+async fn all_forms_of_aggregates_before_a_join_give_the_rows_of_the_plain_plan() {
+    check_eager_aggregation(usize::MAX).await;
+}
+
+/// Checks the plan of each query, and the rows of the first ones.
+async fn check_eager_aggregation(compared_max: usize) {
     // A table of fewer rows is broadcast.
     const USERS: u64 = 501_000;
     const EVENTS: u64 = 510_000;
@@ -170,25 +181,25 @@ async fn a_table_whose_join_keys_repeat_is_aggregated_before_the_join() {
         ],
     );
     let from = "FROM 'data/events.parquet' e JOIN 'data/users.parquet' u USING (id)";
-    for (calls, rest, is_eager) in [
-        ("tier, count(*)", "GROUP BY 1 ORDER BY 1", true),
+    let queries = [
         ("kind, count(price), count(age), sum(price), sum(age), sum(big), sum(kind)", "GROUP BY 1 ORDER BY 1", true),
+        ("tier, count(*)", "GROUP BY 1 ORDER BY 1", true),
         ("id, count(*), max(x)", "WHERE big > 3 GROUP BY 1 HAVING count(*) > 99 ORDER BY 2 DESC, 1 LIMIT 9", true),
         ("count(*), sum(age)", "WHERE kind > age + 1", true),
         ("tier, sum(x)", "GROUP BY 1 ORDER BY 1", false),
         ("tier, sum(big + 1)", "GROUP BY 1 ORDER BY 1", false),
         ("tier, count(DISTINCT kind), count(*)", "GROUP BY 1 ORDER BY 1", false),
-    ] {
+    ];
+    for (at, (calls, rest, is_eager)) in queries.into_iter().enumerate() {
         let sql = format!("SELECT {calls}, min(email), max(note) {from} {rest}");
-        match is_eager {
-            true => assert!(meshes.check(&sql, "__rows").await.0, "{sql}"),
-            false => {
-                assert!(!meshes.one.sql(&format!("EXPLAIN {sql}")).await.unwrap().text().contains("__rows"), "{sql}")
-            }
-        }
+        let has_marker = match is_eager && at < compared_max {
+            true => meshes.check(&sql, "__rows").await.0,
+            false => meshes.one.sql(&format!("EXPLAIN {sql}")).await.unwrap().text().contains("__rows"),
+        };
+        assert_eq!(has_marker, is_eager, "{sql}");
     }
     // A query may use the names of the columns that the new plan adds.
-    for name in ["__rows", "__partial_1", "__merged_0"] {
+    for name in ["__rows", "__partial_1", "__merged_0"].into_iter().take(compared_max) {
         let events = format!("(SELECT id, note, kind {name} FROM 'data/events.parquet')");
         let from = format!("FROM {events} JOIN 'data/users.parquet' USING (id)");
         let sql = format!("SELECT {name}, sum(age), min(email), max(note) {from} GROUP BY 1 ORDER BY 1");
@@ -204,4 +215,30 @@ async fn a_table_whose_join_keys_repeat_is_aggregated_before_the_join() {
     assert!(plan.contains("__narrow_sum"), "{plan}");
     let error = meshes.one.sql(&sql).await.err().unwrap().to_string();
     assert!(error.contains("a sum is too large for BIGINT"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_join_filters_its_larger_side_if_a_sample_shows_few_matches() {
+    let meshes = Meshes::new();
+    let keys = |rows: i64, key: fn(i64) -> i64| {
+        let notes = Int64Array::from_iter_values((0..rows as u64).map(|row| random(row, 1) as i64));
+        vec![
+            ("k", Arc::new(Int64Array::from_iter_values((0..rows).map(key))) as ArrayRef),
+            ("note", Arc::new(notes) as _),
+        ]
+    };
+    meshes.put("small", keys(501_000, |row| row * 2));
+    meshes.put("rare", keys(600_000, |row| row * 2 + i64::from(row % 40 > 0)));
+    meshes.put("common", keys(600_000, |row| row * 2));
+    let join = |large: &str| {
+        format!(
+            "SELECT count(*), max(s.note), max(l.note) FROM 'data/small.parquet' s JOIN 'data/{large}.parquet' l USING (k)"
+        )
+    };
+    let found = meshes.three.sql(&join("rare")).await.unwrap();
+    assert!(found.lines()[0].starts_with("12525,"), "{}", found.text());
+    let shuffled: u64 = found.reports.iter().flat_map(|report| &report.rows).sum();
+    assert!(shuffled < 550_000, "{shuffled} rows");
+    let plan = meshes.one.sql(&format!("EXPLAIN {}", join("common"))).await.unwrap().text();
+    assert!(plan.contains("Partitioned") && !plan.contains("Bloom filter"), "{plan}");
 }

@@ -87,6 +87,8 @@ pub struct StageTraits {
     pub task_bytes_min: u64,
     /// Whether a task's rows may reach the client before the others have run. Then none of them can refute the plan.
     pub is_streamable: bool,
+    /// The stored size of the files, or the parts of files, that it scans.
+    pub scanned_bytes: u64,
     /// If not 0, peers prefetch a partitioned input of so many bytes or more. A task then reads about its own bucket.
     pub prefetch_bytes_min: u64,
     /// If set, its reader takes only so many rows, from its first tasks. The other tasks need not run.

@@ -67,7 +67,7 @@ impl Progress {
             EventView::AttemptFailed { attempt, peer, error } => {
                 self.say(&format!("task {attempt} failed on {}: {}", short(peer), error.message));
             }
-            EventView::Started { .. } | EventView::Ended { .. } => {}
+            EventView::Started { .. } | EventView::Ended { .. } | EventView::Confined { .. } | EventView::Spread => {}
         }
         if let Some(bar) = self.bar.as_ref().filter(|_| self.tasks > 0) {
             bar.set_length(self.tasks);

@@ -107,7 +107,7 @@ fn attempts(job: &JobSummary) -> BTreeMap<OutputId, Attempt> {
                     }
                 }
             }
-            JobEvent::Planned { .. } | JobEvent::Ended { .. } => {}
+            JobEvent::Planned { .. } | JobEvent::Ended { .. } | JobEvent::Confined { .. } | JobEvent::Spread => {}
         }
     }
     all

@@ -55,6 +55,9 @@ impl Chunks {
         asked: Option<(u32, u32)>,
         fetches_range: &(dyn Fn() -> bool + Sync),
     ) -> Result<ChunkRead> {
+        if let Some(bytes) = self.deferred.read(chunk, range) {
+            return Ok(ChunkRead { bytes, is_local: true, moved_bytes: 0 });
+        }
         let until = self.ports.clock.now() + self.config.timing.chunk;
         loop {
             let mut hang = None;
@@ -117,14 +120,7 @@ impl Chunks {
         }
         let whole = whole.into_bytes();
         let moved_bytes = if is_cached { 0 } else { whole.len() };
-        let bytes = match range {
-            None => whole,
-            Some((start, end)) => {
-                let end = (end as usize).min(whole.len());
-                whole.slice((start as usize).min(end)..end)
-            }
-        };
-        Ok(ChunkRead { bytes, is_local: false, moved_bytes })
+        Ok(ChunkRead { bytes: cut(whole, range), is_local: false, moved_bytes })
     }
 
     /// Whether this peer owns a chunk with so many copies.
@@ -155,4 +151,11 @@ impl Chunks {
         }
         Ok(())
     }
+}
+
+/// The part of a chunk that lies in a range.
+pub(super) fn cut(whole: Bytes, range: Option<(u32, u32)>) -> Bytes {
+    let Some((start, end)) = range else { return whole };
+    let end = (end as usize).min(whole.len());
+    whole.slice((start as usize).min(end)..end)
 }

@@ -21,6 +21,7 @@ impl Chunks {
         if chunks.len() > HAS_MAX {
             return Err(Error::BadFrame { what: format!("{} chunks asked about at once", chunks.len()) });
         }
+        self.write_deferred(&Vec::from_iter(chunks.iter().map(|(chunk, _)| *chunk))).await?;
         let settled = self.layout().filter(|layout| !layout.is_joint());
         let trusted = settled.filter(|_| self.has_injected(InjectedBug::RepairTrusts));
         let (asked, store) = (self.clone(), self.ports.store.clone());
@@ -46,6 +47,7 @@ impl Chunks {
         if chunks.len() > HAS_MAX {
             return Err(Error::BadFrame { what: format!("{} chunks claimed at once", chunks.len()) });
         }
+        self.write_deferred(&chunks).await?;
         let (claimed, store) = (self.clone(), self.ports.store.clone());
         let claim = move |chunk| Ok(claimed.guard.claim(chunk) && store.chunk_raise_replication(chunk, copies)?);
         self.on_disk(DiskCall::ChunkRead, move || chunks.into_iter().map(claim).collect()).await
@@ -53,12 +55,13 @@ impl Chunks {
 
     /// Sends a chunk, or a range of it, from the disk here.
     pub async fn serve(
-        &self,
+        self: &Arc<Self>,
         chunk: ChunkId,
         range: Option<(u32, u32)>,
         mut writer: Box<dyn FlowWriter>,
     ) -> Result<()> {
         let _request = ClientRequest::begin(&self.node);
+        self.write_deferred(&[chunk]).await?;
         let store = self.ports.store.clone();
         let memory = self.flow_memory();
         let read = move || {
@@ -82,8 +85,14 @@ impl Chunks {
 
     /// Sends a range of a chunk with the hashes that prove it. The store keeps
     /// what it has verified for the next range of the same chunk.
-    pub async fn serve_slice(&self, chunk: ChunkId, range: (u32, u32), mut writer: Box<dyn FlowWriter>) -> Result<()> {
+    pub async fn serve_slice(
+        self: &Arc<Self>,
+        chunk: ChunkId,
+        range: (u32, u32),
+        mut writer: Box<dyn FlowWriter>,
+    ) -> Result<()> {
         let _request = ClientRequest::begin(&self.node);
+        self.write_deferred(&[chunk]).await?;
         let store = self.ports.store.clone();
         let prove = move || store.chunk_slice(chunk, range)?.ok_or(Error::ChunkLost { chunk });
         match self.on_disk(DiskCall::ChunkRead, prove).await {

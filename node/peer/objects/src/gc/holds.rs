@@ -27,6 +27,10 @@ impl ChunkHolds {
         Hold { holds: self.clone(), chunks }
     }
 
+    pub(crate) fn contains(&self, chunk: ChunkId) -> bool {
+        self.0.lock().contains_key(&chunk)
+    }
+
     /// The chunks in use in the order of their ids, after `after`, at most `limit`.
     pub(crate) fn page(&self, after: Option<ChunkId>, limit: usize) -> Vec<ChunkId> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);

@@ -43,6 +43,9 @@ const LISTED_PAUSE: Duration = Duration::from_secs(60);
 /// How long the last round may delay a peer's stop.
 const LAST_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
 
+/// How long the write of a deferred chunk is put off. Most rounds of a loop drop their data sooner.
+const WRITE_DELAY: Duration = Duration::from_secs(1);
+
 /// The note of a peer that has ever had or expected temporary chunks.
 const USED_NOTE: &str = "temporary-chunks";
 
@@ -68,17 +71,46 @@ impl Gc {
     /// Writes a temporary chunk to its owners. The content must fit into a chunk.
     pub fn put_temporary(&self, content: Bytes) -> ServiceFuture<'_, Result<(ChunkRef, Hold)>> {
         Box::pin(async move {
-            let hashed = self.blocking(move || Ok(HashedChunk::of(temporary::wrap(&content)))).await?;
-            let chunk = ChunkRef { id: hashed.id(), bytes: hashed.bytes().len() as u32 };
-            let hold = self.holds.hold(vec![chunk.id]);
+            let (hashed, chunk, hold) = self.hold_new(content).await?;
             self.chunks.put_hashed(hashed, Durability::default()).await?;
             Ok((chunk, hold))
         })
     }
 
+    /// Like [`Gc::put_temporary`], for a chunk that only this process needs so far.
+    ///
+    /// A peer that is alone returns at once, because a crash would end all readers too. It writes the chunk if that is
+    /// still held after [`WRITE_DELAY`], or as soon as another peer or a name needs it.
+    pub async fn put_temporary_deferred(&self, content: Bytes) -> Result<(ChunkRef, Hold)> {
+        let (hashed, chunk, hold) = self.hold_new(content).await?;
+        let is_alone = self.require_layout()?.everyone().into_iter().chain(self.live_peers()).all(|it| it == self.me);
+        if !(is_alone && self.chunks.defer(&hashed)) {
+            self.chunks.put_hashed(hashed, Durability::default()).await?;
+            return Ok((chunk, hold));
+        }
+        let (chunks, holds, id) = (self.chunks.clone(), self.holds.clone(), chunk.id);
+        self.spawn("deferred write", async move {
+            loop {
+                chunks.ports.clock.sleep(WRITE_DELAY).await;
+                chunks.deferred.drop_unless(id, || holds.contains(id));
+                let Err(error) = chunks.write_deferred(&[id]).await else { break };
+                tracing::debug!(%error, chunk = %id.short(), "a temporary chunk stays in memory");
+            }
+        });
+        Ok((chunk, hold))
+    }
+
+    async fn hold_new(&self, content: Bytes) -> Result<(HashedChunk, ChunkRef, Hold)> {
+        let hashed = self.blocking(move || Ok(HashedChunk::of(temporary::wrap(&content)))).await?;
+        let chunk = ChunkRef { id: hashed.id(), bytes: hashed.bytes().len() as u32 };
+        let hold = self.holds.hold(vec![chunk.id]);
+        Ok((hashed, chunk, hold))
+    }
+
     /// Makes sure that the owners still have chunks that this peer has just begun to hold.
     pub async fn confirm_hold(&self, chunks: &[ChunkId]) -> Result<()> {
-        self.claim(chunks, Durability::default()).await.map(drop)
+        let written = Vec::from_iter(chunks.iter().copied().filter(|chunk| self.chunks.deferred.get(*chunk).is_none()));
+        self.claim(&written, Durability::default()).await.map(drop)
     }
 
     /// Whether every member answers that it does not have a chunk.

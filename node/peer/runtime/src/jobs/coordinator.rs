@@ -8,6 +8,7 @@
 //! ```
 
 mod build_warnings;
+pub(super) mod confinement;
 mod delivery;
 mod ending;
 mod fit_peers;
@@ -196,6 +197,7 @@ pub(crate) struct CoordinatorState {
     stages: Vec<(FragmentId, bytes::Bytes, u32)>,
     /// Per stage, the key under which its homes are remembered.
     scan_keys: Vec<FragmentId>,
+    confinement: Option<confinement::Confinement>,
     /// Per stage. The needs of its programs include those of the job.
     stage_traits: Vec<StageTraits>,
     /// The pins that the tasks of a stage share, and the fragment that holds them.
@@ -273,6 +275,7 @@ impl Actor for Coordinator {
             job: None,
             stages: Vec::new(),
             scan_keys: Vec::new(),
+            confinement: None,
             stage_traits: Vec::new(),
             shared_pins: BTreeMap::new(),
             permissions: runs_programs.then(Permissions::default),

@@ -20,7 +20,7 @@ use shoal_objects::gc::holds::Hold;
 use shoal_ports::{BoxFuture, LiveStore, Planning, TableFile, TableSource, TableStore};
 use shoal_types::{
     Caller, ChunkId, Error, ErrorCode, JobId, JobPlan, JobTerms, ObjectName, ProgramReport, Query, QuerySource, Reach,
-    RemoteFile, ReplicationFactor, Result, RustJob, is_remote_url,
+    RemoteFile, ReplicationFactor, Result, RustJob, StagePlan, StageTraits, is_remote_url,
 };
 
 use crate::jobs::tables::remote::RemoteFiles;
@@ -228,6 +228,17 @@ impl Planning for Tables {
                 known.lock().report.merge(&report);
             }
             Ok(frames)
+        }
+        .boxed()
+    }
+
+    fn plan_scan(&self, source: QuerySource) -> BoxFuture<'static, Result<Option<(StagePlan, StageTraits)>>> {
+        let (jobs, known, caller) = (self.jobs.clone(), self.known.clone(), self.caller());
+        async move {
+            let scan = jobs.plan_scan(source, caller).await?;
+            let chunks = scan.iter().flat_map(|(stage, _)| stage.chunks.concat());
+            known.lock().holds.push(jobs.gc.holds.hold(chunks.collect()));
+            Ok(scan)
         }
         .boxed()
     }

@@ -34,6 +34,7 @@ use shoal_types::{
     TaskTerms,
 };
 
+use crate::capabilities::KnownCapabilities;
 use crate::jobs::exchange::{Exchange, shared_pins};
 use crate::jobs::tables::output::JobFiles;
 use crate::jobs::worker::adoption::JobHistory;
@@ -363,6 +364,7 @@ pub(crate) struct TaskRunner {
     chunks: Arc<Chunks>,
     gc: Arc<Gc>,
     kept_results: Arc<KeptResults>,
+    capabilities: Arc<KnownCapabilities>,
     files: Arc<JobFiles>,
     exchange: Arc<Exchange>,
     pub(crate) actor: ActorHandle<WorkerMsg>,
@@ -382,6 +384,7 @@ impl TaskRunner {
             chunks: services.chunks.clone(),
             gc: services.gc.clone(),
             kept_results: services.kept_results.clone(),
+            capabilities: services.capabilities.clone(),
             files: files.clone(),
             exchange: exchange.clone(),
             actor: ActorHandle::default(),

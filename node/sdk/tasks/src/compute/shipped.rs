@@ -88,6 +88,9 @@ impl ShippedAttempt {
             TaskCallback::ReadRemote { file, range } => {
                 send_read(self.io.read_remote(&file, range).await?, channel).await
             }
+            TaskCallback::ScanBlocks { fragment } => {
+                channel.send_all(self.io.scan_blocks(self.spec.output.task, fragment).await?).await
+            }
             TaskCallback::PublishOne { folder, name, manifest } => {
                 channel.send_value(&self.io.publish_one(self.job(), folder, name, *manifest).await?).await
             }

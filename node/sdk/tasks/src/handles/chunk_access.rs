@@ -16,7 +16,7 @@ pub(crate) enum ChunkAccess {
 impl ChunkAccess {
     pub(super) async fn put(&self, content: Bytes) -> Result<Hold> {
         match self {
-            Self::Peer(store) => store.put(content).await.map(Hold::from),
+            Self::Peer(store) => store.put_deferred(content).await.map(Hold::from),
             Self::Worker(peer) => {
                 let channel = peer.open(Callback::PutTemporary).await?;
                 channel.send(content).await?;

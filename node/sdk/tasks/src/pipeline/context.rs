@@ -26,6 +26,8 @@ pub(crate) struct TaskContext {
     pub(crate) name: String,
     /// What the task reads of its source.
     pub(crate) part: Bytes,
+    /// The engine's fragment, if the source is a query that is scanned in place.
+    pub(crate) scan: Option<Bytes>,
     /// The task's position among all tasks that write to the destination.
     pub(crate) output_index: u32,
     /// Holds temporary runs.

@@ -130,7 +130,7 @@ impl Planner<'_> {
         }
         let outline = &self.outline.stages[stage];
         let origin = &self.outline.origins[outline.origin];
-        let Partitions { parts, skipped_stages, .. } = &self.partitions[outline.origin];
+        let Partitions { parts, skipped_stages, scan, .. } = &self.partitions[outline.origin];
         let is_shuffled = |input: &&usize| !skipped_stages.contains(input);
         let reads_one_output = matches!(origin, Origin::Shuffle { partitioning: Partitioning::Same, .. });
         let mut inputs = Vec::new();
@@ -151,6 +151,7 @@ impl Planner<'_> {
             reads_one_output,
             first_output,
             working_bytes: self.working_bytes,
+            scan: scan.clone(),
         };
         let counts =
             !self.outline.counters.is_empty() || self.outline.stages.iter().any(|it| !it.diverts_to.is_empty());

@@ -1,8 +1,10 @@
 //! Runs SQL for a program, and reads a query as the source of a pipeline.
 //!
-//! While a job is planned, a peer with the engine copies the query's rows into temporary files of typed blocks. Tasks
-//! read those, so every attempt sees one snapshot.
+//! A query that only scans is read in place: each task has an engine run one of its partitions. For any other, a peer
+//! with the engine copies the rows into temporary files while the job is planned. Either way, every attempt sees one
+//! snapshot.
 
+mod scan;
 mod terminator;
 
 use std::ops::Range;
@@ -18,6 +20,7 @@ use shoal_types::{ChunkId, Error, JobOptions, QuerySource, Result, wire};
 
 use super::context::TaskContext;
 use super::graph::Origin;
+use super::rows::until_error;
 use super::source::{PlanContext, SourcePart, SourceSpec};
 use crate::encoding::encode_json;
 use crate::{Dataset, Rows, Sources};
@@ -61,8 +64,8 @@ pub fn run_statement<T: DeserializeOwned, P: Serialize>(
 impl Sources {
     /// Reads the rows of a SQL query, and so Parquet files and tables. The mesh needs a peer of `shoal up`.
     ///
-    /// A struct takes columns by name, a tuple by position, and any other type the only column. The query runs once for
-    /// each job. Its rows are stored in the mesh until the job ends, so select only the columns that you need.
+    /// A struct takes columns by name, a tuple by position, and any other type the only column. All tasks of a job see
+    /// one snapshot. They scan a table in place, and the rows of a join, an aggregate or a sort are stored first.
     #[track_caller]
     pub fn sql<T: DeserializeOwned + 'static>(&self, query: impl Into<String>) -> Dataset<T> {
         self.sql_with(query, ())
@@ -76,14 +79,26 @@ impl Sources {
         params: impl Serialize,
     ) -> Dataset<T> {
         let spec = SourceSpec::Query(QuerySpec { sql: query.into(), params: to_json(&params) });
-        Dataset::new("sql", Origin::Source { spec, partitions: self.partitions }, read_shares)
+        Dataset::new("sql", Origin::Source { spec, partitions: self.partitions }, |task| match &task.scan {
+            Some(fragment) => scan::read(task, fragment.clone()),
+            None => read_shares(task),
+        })
     }
 }
 
 impl QuerySpec {
+    pub(crate) fn source(&self) -> Result<QuerySource> {
+        Ok(source_of(&self.sql, &self.params.clone()?))
+    }
+
+    /// Is equal for queries with the same text and parameters.
+    pub(crate) fn key(&self) -> Result<String> {
+        Ok(format!("{} {}", self.params.clone()?, self.sql))
+    }
+
     pub(crate) async fn plan(&self, context: &PlanContext, partitions: Option<u32>) -> Result<Vec<SourcePart>> {
         let params = self.params.clone()?;
-        let index = context.statement_index(&format!("{params} {}", self.sql))?;
+        let index = context.statement_index(&self.key()?)?;
         let folder = format!("{}{index:08x}/", shoal_runtime::query_rows_folder(context.job()?));
         context.planning.run_statement(index, source_of(&self.copy_statement(&folder), &params)).await?;
         let mut files = context.planning.resolve(folder).await?;
@@ -161,8 +176,7 @@ fn read_shares<T: DeserializeOwned + 'static>(task: &Rc<TaskContext>) -> Result<
             (start, end) = (start.saturating_sub(block.rows), end.saturating_sub(block.rows));
             BlockRows::<T>::new(block, own)
         });
-        let failing = context.clone();
-        Ok::<_, Error>(rows.map_while(move |row| row.map_err(|error| failing.fail(error)).ok()))
+        Ok::<_, Error>(until_error(&context, rows))
     };
     Ok(Rows::flattened(task, wire::decode::<Vec<FileShare>>(&task.part)?.into_iter().map(read)))
 }

@@ -77,7 +77,7 @@ impl<T: Value> Rows<T> {
     }
 }
 
-fn until_error<T, I: Iterator<Item = Result<T>>>(
+pub(super) fn until_error<T, I: Iterator<Item = Result<T>>>(
     task: &Rc<TaskContext>,
     items: I,
 ) -> impl Iterator<Item = T> + use<T, I> {

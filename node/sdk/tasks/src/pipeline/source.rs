@@ -44,6 +44,7 @@ pub(crate) enum SourceSpec {
 }
 
 /// What one task reads of a source.
+#[derive(Clone)]
 pub(crate) struct SourcePart {
     /// The task gets this as [`TaskContext::part`].
     pub(crate) description: Bytes,

@@ -49,6 +49,8 @@ pub(crate) struct StageOrder {
     /// The output index of the stage's first task.
     pub(crate) first_output: u32,
     pub(crate) working_bytes: u64,
+    /// The engine's fragment, if the stage scans a query in place.
+    pub(crate) scan: Option<Bytes>,
 }
 
 impl<A: Value, T> Input<Pipeline<A, T>> for A {

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use shoal_ports::{ByteStream, FrameStream, TaskIo};
 use shoal_runtime::{ActorAnswer, ActorRequest};
-use shoal_types::{ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramReport, RemoteFile, Result};
+use shoal_types::{ChunkId, InputPin, JobId, Manifest, OutputId, PeerId, ProgramReport, RemoteFile, Result, TaskId};
 
 use super::{Callback, Channel, Link, TaskCallback};
 use crate::ActorRoute;
@@ -74,6 +74,11 @@ impl TaskIo for ProxyIo {
 
     fn read_remote(&self, file: &RemoteFile, range: Range<u64>) -> BoxFuture<'static, Result<(Bytes, bool)>> {
         self.clone().read(TaskCallback::ReadRemote { file: file.clone(), range }).boxed()
+    }
+
+    fn scan_blocks(&self, _: TaskId, fragment: Bytes) -> BoxFuture<'static, Result<FrameStream>> {
+        let opened = self.clone().open(TaskCallback::ScanBlocks { fragment });
+        async move { Ok(Arc::new(opened.await?).into_stream()) }.boxed()
     }
 
     fn publish_one(

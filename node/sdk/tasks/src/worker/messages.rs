@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use shoal_runtime::{ActorRequest, TurnInput};
 use shoal_types::{ChunkId, ChunkRef, JobId, Manifest, OutputId, PeerId, RemoteFile, RustJob, Shipment, TaskSpec};
@@ -69,6 +70,8 @@ pub enum TaskCallback {
     Store { folder: String, name: String },
     /// It is answered like `ReadChunk`.
     ReadRemote { file: RemoteFile, range: Range<u64> },
+    /// The answer is a sequence of blocks.
+    ScanBlocks { fragment: Bytes },
     /// The answer is `()`.
     PublishOne { folder: String, name: String, manifest: Box<Manifest> },
 }

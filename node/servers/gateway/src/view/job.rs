@@ -85,6 +85,8 @@ pub enum EventView {
     AttemptFailed { attempt: String, peer: String, error: ErrorView },
     PeerLost { peer: String, running: Vec<String>, outputs: Vec<String> },
     Ended { state: JobStateView, error: Option<ErrorView> },
+    Confined { peer: String, link_bytes_per_second: u64 },
+    Spread,
 }
 
 impl JobView {
@@ -154,6 +156,10 @@ impl From<&JobEvent> for EventView {
             JobEvent::PeerLost { peer, running, outputs } => {
                 Self::PeerLost { peer: peer.to_string(), running: all(running), outputs: all(outputs) }
             }
+            JobEvent::Confined { peer, link_bytes_per_second } => {
+                Self::Confined { peer: peer.to_string(), link_bytes_per_second: *link_bytes_per_second }
+            }
+            JobEvent::Spread => Self::Spread,
             JobEvent::Ended { state } => {
                 let (state, error) = split(state);
                 Self::Ended { state, error }

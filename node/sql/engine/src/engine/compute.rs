@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use arrow::ipc::CompressionType;
 use bytes::Bytes;
+use futures::channel::mpsc;
 use futures::future::{BoxFuture, FutureExt};
 use futures::{StreamExt, TryStreamExt};
 use shoal_arrow::answer_reader::AnswerReader;
 use shoal_arrow::cancellation::Cancellation;
-use shoal_formats::columns::encode_block;
 use shoal_ports::{
     CommitSearch, Compute, Cutter, DescriptionDetail, FrameStream, LiveCompute, Planning, Programs, RemoteStores,
     SourceDescription, TableCompute, TableDelivery, TaskIo, UntypedMessage,
@@ -16,8 +16,8 @@ use shoal_ports::{
 use shoal_sql::{ScriptJob, Session, may_write, tables_of};
 use shoal_tables::chunker::{CutLimits, cutter_in, ends_record};
 use shoal_types::{
-    Error, Format, JobId, JobPlan, OutputId, ProgramJob, ProgramLog, Query, QuerySource, Result, StagePlan,
-    StageTraits, TaskReport, TaskSpec,
+    Error, Format, FragmentId, JobId, JobPlan, OutputId, ProgramJob, ProgramLog, Query, QuerySource, Result, StagePlan,
+    StageTraits, TaskId, TaskReport, TaskSpec,
 };
 
 use super::Engine;
@@ -28,7 +28,10 @@ use crate::state::oversized_broadcasts::PlanIdentity;
 use crate::statements::{
     CatalogChange, MissingTable, find_commit, is_commit, plan_delivery, plan_source, purge_expired,
 };
-use crate::task::TaskRunner;
+use crate::task::{TaskRunner, to_block};
+
+/// A scan for a Rust task runs so many blocks ahead of it.
+const BLOCKS_AHEAD: usize = 4;
 
 #[warn(clippy::missing_trait_methods)]
 impl Compute for Engine {
@@ -151,11 +154,24 @@ impl Compute for Engine {
 
     fn answer_as_blocks(&self, frames: FrameStream) -> FrameStream {
         let mut reader = AnswerReader::new();
-        let mut encode = move |frame| {
-            let block = reader.push(frame)?.map(|batch| encode_block(&batch)).transpose();
-            Ok(block.map_err(|error| Error::invalid(error.to_string(), "cast the column to VARCHAR"))?.map(Bytes::from))
-        };
+        let mut encode = move |frame| reader.push(frame)?.as_ref().map(to_block).transpose();
         frames.try_filter_map(move |frame| std::future::ready(encode(frame))).boxed()
+    }
+
+    fn scan_blocks(&self, task: TaskId, fragment: Bytes, io: Arc<dyn TaskIo>) -> FrameStream {
+        let task = TaskSpec {
+            output: OutputId { task, attempt: 0 },
+            coordinator: self.peer,
+            fragment: FragmentId::of(&fragment),
+            buckets: 1,
+            inputs: Vec::new(),
+            memory_bytes: Query::TASK_MEMORY_BYTES,
+        };
+        let (sender, blocks) = mpsc::channel(BLOCKS_AHEAD);
+        let scan = self.start_task(task, &fragment, io, |runner, fragment| async move {
+            runner.send_blocks(&fragment.part, sender).await
+        });
+        blocks.map(Ok).chain(scan.into_stream().filter_map(|end| std::future::ready(end.err().map(Err)))).boxed()
     }
 
     fn stage_traits(&self, stage: &StagePlan) -> Result<StageTraits> {
@@ -199,22 +215,7 @@ impl Compute for Engine {
     }
 
     fn run(&self, task: TaskSpec, fragment: Bytes, io: Arc<dyn TaskIo>) -> BoxFuture<'static, Result<TaskReport>> {
-        let fragment_bytes = fragment.len();
-        let fragment = match self.fragment(task.fragment, &fragment) {
-            Ok(fragment) => fragment,
-            Err(error) => return futures::future::ready(Err(error)).boxed(),
-        };
-        let cancellation = Cancellation::default();
-        let dropped = cancellation.cancel_on_drop();
-        let answer_metadata = fragment.answer_metadata.clone();
-        let runner =
-            TaskRunner { worker: Arc::clone(&self.worker), task, fragment_bytes, io, cancellation, answer_metadata };
-        let running = self.spawn(async move { runner.run(&fragment.part).await });
-        async move {
-            let _dropped = dropped;
-            running.await
-        }
-        .boxed()
+        self.start_task(task, &fragment, io, |runner, fragment| async move { runner.run(&fragment.part).await })
     }
 
     fn output(&self, output: OutputId, bucket: u32) -> Result<FrameStream> {
@@ -257,6 +258,34 @@ impl Compute for Engine {
 
     fn ends_record(&self, name: &str, format: Format, bytes: &[u8]) -> bool {
         ends_record(name, format, bytes)
+    }
+}
+
+impl Engine {
+    /// Starts work on a task's fragment. Dropping the future cancels it.
+    fn start_task<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
+        &self,
+        task: TaskSpec,
+        fragment: &Bytes,
+        io: Arc<dyn TaskIo>,
+        work: impl FnOnce(TaskRunner, Arc<Fragment>) -> F,
+    ) -> BoxFuture<'static, Result<T>> {
+        let fragment_bytes = fragment.len();
+        let fragment = match self.fragment(task.fragment, fragment) {
+            Ok(fragment) => fragment,
+            Err(error) => return futures::future::ready(Err(error)).boxed(),
+        };
+        let cancellation = Cancellation::default();
+        let dropped = cancellation.cancel_on_drop();
+        let answer_metadata = fragment.answer_metadata.clone();
+        let runner =
+            TaskRunner { worker: Arc::clone(&self.worker), task, fragment_bytes, io, cancellation, answer_metadata };
+        let running = self.spawn(work(runner, fragment));
+        async move {
+            let _dropped = dropped;
+            running.await
+        }
+        .boxed()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use datafusion::physical_plan::ExecutionPlan;
 use shoal_ports::Planning;
 use shoal_tables::snapshot::{FileSnapshot, SnapshotStore};
 use shoal_types::JobPlan;
@@ -35,6 +36,8 @@ pub(crate) struct PlanningContext<'a> {
     pub refutable: Option<PlanIdentity>,
     /// Whether the stages get their readable text.
     pub has_displays: bool,
+    /// The joins of the query's plan in which a sample has shown that few rows match.
+    pub selective_joins: Vec<Arc<dyn ExecutionPlan>>,
 }
 
 /// Returns a job's title: the beginning of its query.

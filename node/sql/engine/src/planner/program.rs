@@ -119,6 +119,7 @@ impl Planner {
             task_memory_bytes,
             refutable: None,
             has_displays: false,
+            selective_joins: Vec::new(),
         };
         context.cut_into_job(plan, false).map_err(|fallback| match fallback {
             Fallback::Failed(error) => error,

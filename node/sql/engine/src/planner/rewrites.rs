@@ -5,6 +5,7 @@ pub(crate) mod eager_aggregation;
 pub(crate) mod expand_arrangements;
 mod group_top;
 mod key_sample;
+pub(crate) mod match_rate;
 pub(crate) mod partition_pruning;
 pub(crate) mod physical_rules;
 mod plan_shapes;

@@ -8,7 +8,7 @@ pub(crate) mod fragment;
 pub(crate) mod reusable;
 pub(crate) mod reuse_stages;
 mod roundtrip_check;
-mod semi_join_reduction;
+pub(crate) mod semi_join_reduction;
 pub(crate) mod small_streams;
 pub(crate) mod stage_draft;
 pub(crate) mod stage_texts;

@@ -48,6 +48,12 @@ pub(super) fn describe_event(event: &TimedEvent, names: &Names) -> String {
             running.len(),
             outputs.len()
         ),
+        EventView::Confined { peer, link_bytes_per_second } => format!(
+            "kept on {}: exchanging rows at {} Mbit/s would take longer than other peers save",
+            names.get(peer),
+            link_bytes_per_second.div_ceil(125_000)
+        ),
+        EventView::Spread => "spread over all peers".into(),
         EventView::Ended { state, error: Some(error) } => {
             format!("{}: {}", state.shown_with(Some(error)), error.message)
         }

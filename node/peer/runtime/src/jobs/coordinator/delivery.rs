@@ -128,7 +128,9 @@ impl CoordinatorState {
         let reports = self.job.iter().flat_map(|job| job.reports()).filter(|(stage, _)| *stage == last);
         self.delivery.fingerprint =
             reports.fold(Fingerprint::default(), |sum, (_, report)| sum.and(report.fingerprint));
-        if let Some(job) = self.job.as_ref().filter(|_| self.has_cached_scans() && self.workers.len() > 1) {
+        self.remember_workload();
+        let was_shared = self.workers.len() > 1 && !self.was_confined();
+        if let Some(job) = self.job.as_ref().filter(|_| self.has_cached_scans() && was_shared) {
             self.jobs.recent_scans.note(job, self.scan_keys.iter().copied(), &self.workers);
         }
         self.delivery.outputs = Some(outputs);

@@ -92,6 +92,7 @@ impl CoordinatorState {
                     return Err(Error::unknown_outcome("no log tells what the first run of this request has done", ""));
                 }
             });
+            jobs.measure_links_for(&work, &plan).await;
             let version = jobs.version_for_plan(&work);
             record.progress = JobProgress::Running { work, plan: plan.clone(), number, version };
             if record.is_durable {
@@ -351,6 +352,7 @@ impl CoordinatorState {
         self.stage_log = StageLog::new(plan);
         let tasks = plan.stages.iter().map(|stage| stage.partitions).sum();
         self.happened(JobEvent::Planned { stages: plan.stages.len() as u32, tasks });
+        self.confine(plan, &executors);
         Ok(())
     }
 

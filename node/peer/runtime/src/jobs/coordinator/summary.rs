@@ -26,6 +26,8 @@ impl CoordinatorState {
             JobEvent::Planned { .. }
             | JobEvent::Started { .. }
             | JobEvent::Finished { .. }
+            | JobEvent::Confined { .. }
+            | JobEvent::Spread
             | JobEvent::Ended { .. } => {}
         }
         self.stage_log.record(&event, self.age());

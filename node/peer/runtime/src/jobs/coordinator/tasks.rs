@@ -59,6 +59,7 @@ impl CoordinatorState {
         }
         executors::spare_leaving(&mut present);
         self.verification.spare_outvoted(&mut present);
+        self.apply_confinement(&mut present);
         let is_lost = |peer: &PeerId, incarnation| present.get(peer).is_none_or(|now| now.incarnation != incarnation);
         let mut lost: Vec<(PeerId, bool)> = (self.workers.iter())
             .filter(|(peer, before)| is_lost(peer, before.incarnation))
@@ -301,6 +302,7 @@ impl CoordinatorState {
             if self.guest_losses.acquit(output.task) {
                 actions.extend(self.members(None));
             }
+            actions.extend(self.review_confinement());
         }
         actions
     }

@@ -1,4 +1,4 @@
-//! What a Rust program asks of a peer with the engine: the rows of a statement, and the files at a URL.
+//! What a Rust program asks of a peer with the engine: the rows of a statement or a scan, and the files at a URL.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -7,17 +7,21 @@ use bytes::Bytes;
 use futures::future::{Either, select};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
-use shoal_messages::FlowHeader;
-use shoal_ports::{ByteStream, Flow, TableFile, TableSource};
+use shoal_cluster::common::node::Node;
+use shoal_messages::{Capability, FlowHeader};
+use shoal_ports::{ByteStream, Flow, FlowReader, TableFile, TableSource};
 use shoal_types::{
-    Caller, Error, ErrorClass, JobOptions, JobWork, PeerId, Query, QuerySource, RemoteFile, Result, wire,
+    Caller, Error, ErrorClass, JobOptions, JobWork, PeerId, Query, QuerySource, RemoteFile, Result, StagePlan,
+    StageTraits, TaskId, wire,
 };
 
 use super::query_source::no_engine;
+use crate::capabilities::KnownCapabilities;
 use crate::flow_messages;
-use crate::jobs::Jobs;
 use crate::jobs::answer::Answer;
 use crate::jobs::tables::remote::RemoteFiles;
+use crate::jobs::worker::io::WorkerIo;
+use crate::jobs::{Jobs, LIVENESS_INTERVAL};
 
 /// The answer is sent in messages of this size, each a `Result<Option<Bytes>>`. `None` ends it.
 const PIECE_BYTES: usize = 4 << 20;
@@ -26,6 +30,8 @@ const PIECE_BYTES: usize = 4 << 20;
 enum EngineRequest {
     Rows { source: QuerySource, title: String, options: JobOptions },
     Files { url: String },
+    PlanScan { source: QuerySource, caller: Caller },
+    Scan { task: TaskId, fragment: Bytes },
 }
 
 impl Jobs {
@@ -43,6 +49,15 @@ impl Jobs {
     pub(crate) async fn resolve_through_engine(self: &Arc<Self>, url: String) -> Result<Vec<TableFile>> {
         let files: Vec<RemoteFile> = wire::decode(&self.ask_engine(EngineRequest::Files { url }).await?)?;
         Ok(files.into_iter().map(TableFile::remote).collect())
+    }
+
+    /// Answers [`Planning::plan_scan`](shoal_ports::Planning::plan_scan).
+    pub(crate) async fn plan_scan(
+        self: &Arc<Self>,
+        source: QuerySource,
+        caller: Caller,
+    ) -> Result<Option<(StagePlan, StageTraits)>> {
+        wire::decode(&self.ask_engine(EngineRequest::PlanScan { source, caller }).await?)
     }
 
     /// Answers [`FlowHeader::Engine`].
@@ -93,23 +108,11 @@ impl Jobs {
     ) -> impl Future<Output = Result<Vec<u8>>> + use<> {
         let (jobs, request) = (self.clone(), request.clone());
         async move {
-            if peer == jobs.me {
-                return jobs.answer_engine_request(request).await?.map_ok(Vec::from).try_concat().await;
-            }
-            let open = jobs.ports.transport.open(peer, FlowHeader::Engine.encode()?);
-            let Flow { mut writer, mut reader } =
-                jobs.timeout("reaching the engine", jobs.config.timing.call, open).await?;
-            flow_messages::send(&mut writer, &request).await?;
-            let mut answer = Vec::new();
-            let cut_off = || Error::Unreachable { peer, why: "it ended its answer early".into() };
-            while let Some(piece) =
-                flow_messages::receive::<Result<Option<Bytes>>>(&mut reader).await?.ok_or_else(cut_off)??
-            {
-                answer.extend_from_slice(&piece);
-            }
-            // The answer is whole, whatever becomes of the flow.
-            drop(writer.finish().await);
-            Ok(answer)
+            let answer = match peer == jobs.me {
+                true => jobs.answer_engine_request(request).await?,
+                false => request_from(&jobs.node, peer, &request).await?,
+            };
+            answer.map_ok(Vec::from).try_concat().await
         }
     }
 
@@ -129,6 +132,75 @@ impl Jobs {
                     |file: TableFile| if let TableSource::Remote(file) = file.source { Some(file) } else { None };
                 Ok(stream::iter([wire::encode(&Vec::from_iter(files.into_iter().filter_map(remote)))]).boxed())
             }
+            EngineRequest::PlanScan { source, caller } => {
+                Ok(stream::iter([wire::encode(&self.plan_scan_here(source, &caller).await?)]).boxed())
+            }
+            EngineRequest::Scan { task, fragment } => {
+                Ok(self.ports.compute.scan_blocks(task, fragment, Arc::new(WorkerIo::new(self.runner.clone()))))
+            }
         }
     }
+
+    async fn plan_scan_here(
+        self: &Arc<Self>,
+        source: QuerySource,
+        caller: &Caller,
+    ) -> Result<Option<(StagePlan, StageTraits)>> {
+        let compute = &self.ports.compute;
+        // Such a statement may take effect while it is planned.
+        if compute.is_write(&source) {
+            return Ok(None);
+        }
+        let (_, planning) = self.planning_without_job(caller, false, Arc::default())?;
+        let plan = compute.plan_source(source, Query::TASK_MEMORY_BYTES, planning).await?;
+        let Ok([stage]) = <[StagePlan; 1]>::try_from(plan.stages) else { return Ok(None) };
+        let traits = compute.stage_traits(&stage)?;
+        Ok((traits.is_reusable && traits.is_streamable).then_some((stage, traits)))
+    }
+}
+
+/// Has another peer run a scan for a task here. The partitions begin with different peers.
+pub(crate) async fn scan_at_engine(
+    capabilities: &KnownCapabilities,
+    node: &Arc<Node>,
+    task: TaskId,
+    fragment: Bytes,
+) -> Result<ByteStream> {
+    let request = EngineRequest::Scan { task, fragment };
+    let peers = Vec::from_iter(capabilities.peers_with(&Capability::engine()).into_keys());
+    let mut failure = no_engine();
+    for peer in peers.iter().cycle().skip(task.partition as usize).take(peers.len()) {
+        match request_from(node, *peer, &request).await {
+            Err(error) => failure = error,
+            blocks => return blocks,
+        }
+    }
+    Err(failure)
+}
+
+/// Sends a request to another peer, and returns the pieces of its answer. They fail when that peer is lost.
+async fn request_from(node: &Arc<Node>, peer: PeerId, request: &EngineRequest) -> Result<ByteStream> {
+    let open = node.ports.transport.open(peer, FlowHeader::Engine.encode()?);
+    let mut flow = node.timeout("reaching the engine", node.config.timing.call, open).await?;
+    flow_messages::send(&mut flow.writer, request).await?;
+    let next = move |(mut flow, node): (Flow, Arc<Node>)| async move {
+        let Some(piece) = receive_piece(&node, peer, &mut flow.reader).await? else {
+            // The answer is whole, whatever becomes of the flow.
+            drop(flow.writer.finish().await);
+            return Ok(None);
+        };
+        Ok(Some((piece, (flow, node))))
+    };
+    Ok(stream::try_unfold((flow, node.clone()), next).boxed())
+}
+
+async fn receive_piece(node: &Node, peer: PeerId, reader: &mut Box<dyn FlowReader>) -> Result<Option<Bytes>> {
+    let lost = |why: &str| Error::Unreachable { peer, why: why.into() };
+    let mut piece = pin!(flow_messages::receive::<Result<Option<Bytes>>>(reader));
+    while node.is_live(peer) {
+        if let Either::Left((piece, _)) = select(&mut piece, node.ports.clock.sleep(LIVENESS_INTERVAL)).await {
+            return piece?.ok_or_else(|| lost("it ended its answer early"))?;
+        }
+    }
+    Err(lost("it has stopped answering"))
 }

@@ -11,9 +11,10 @@ use shoal_ports::{BoxFuture, ByteStream, FrameStream, TableStore, TaskIo};
 use shoal_table_guard::{TableGuard, real_path};
 use shoal_types::{
     ChunkId, Error, ErrorCode, Fitness, InputPin, JobId, JobTerms, Manifest, OutputId, PeerId, ProgramNeeds,
-    ProgramOutput, ProgramReport, RemoteFile, Result, ResultKey, is_remote_url,
+    ProgramOutput, ProgramReport, RemoteFile, Result, ResultKey, TaskId, is_remote_url,
 };
 
+use crate::jobs::submission::engine_requests::scan_at_engine;
 use crate::jobs::tables::remote::RemoteFiles;
 use crate::jobs::worker::TaskRunner;
 use crate::jobs::worker::waiting_reads::WaitingReads;
@@ -77,6 +78,17 @@ impl TaskIo for WorkerIo {
             Some(reads) => async move { reads.wait_for(read).await }.boxed(),
             None => read.boxed(),
         }
+    }
+
+    fn scan_blocks(&self, task: TaskId, fragment: Bytes) -> BoxFuture<'static, Result<FrameStream>> {
+        let runner = self.runner.clone();
+        async move {
+            if !runner.capabilities.has_engine() {
+                return scan_at_engine(&runner.capabilities, &runner.node, task, fragment).await;
+            }
+            Ok(runner.node.ports.compute.scan_blocks(task, fragment, Arc::new(Self::new(runner.clone()))))
+        }
+        .boxed()
     }
 
     fn upload(&self, url: String, body: ByteStream) -> BoxFuture<'static, Result<Manifest>> {

@@ -55,6 +55,7 @@ impl Peer {
     pub fn pin_job_inputs(&self, job: JobId, chunks: Vec<ChunkRef>) -> BoxFuture<'_, Result<()>> {
         async move {
             self.check_admin("keep the inputs of a job")?;
+            self.services.chunks.write_deferred(&Vec::from_iter(chunks.iter().map(|chunk| chunk.id))).await?;
             self.services.jobs.records.pin_chunks(job, "inputs", &chunks).await
         }
         .boxed()
@@ -67,6 +68,14 @@ impl TemporaryStore {
         let services = self.services()?;
         let _request = ClientRequest::begin(&services.node);
         let (chunk, _hold) = services.gc.put_temporary(content).await?;
+        Ok(HeldChunks { chunks: vec![chunk], _hold })
+    }
+
+    /// Like [`TemporaryStore::put`], for a handle of this process. A peer that is alone does not wait for its disk.
+    pub async fn put_deferred(&self, content: Bytes) -> Result<HeldChunks> {
+        let services = self.services()?;
+        let _request = ClientRequest::begin(&services.node);
+        let (chunk, _hold) = services.gc.put_temporary_deferred(content).await?;
         Ok(HeldChunks { chunks: vec![chunk], _hold })
     }
 

@@ -100,6 +100,7 @@ impl Attempt {
             id,
             name: task.name.clone(),
             part,
+            scan: order.scan.clone(),
             output_index: order.first_output + id.partition,
             scratch: self.shared.new_store(),
             store: self.store.clone(),

@@ -1,10 +1,13 @@
 //! Chooses the partitions of each source and shuffle, and the inputs that need no shuffle.
 
+use std::collections::btree_map::{BTreeMap, Entry};
+
 use bytes::Bytes;
 use shoal_types::{Result, wire};
 
 use super::check_task_count;
 use crate::pipeline::graph::{Origin, Outline, Partitioning};
+use crate::pipeline::query::QuerySpec;
 use crate::pipeline::shuffle::Route;
 use crate::pipeline::source::{PlanContext, SourcePart, SourceSpec};
 
@@ -16,11 +19,13 @@ const PARTITIONS_MAX: u64 = 256;
 const COARSENESS_MAX: usize = 2;
 
 /// The partitions of a source or a shuffle.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Partitions {
     pub(super) parts: Vec<SourcePart>,
     /// The input stages that do not run, because the tasks read their sources in place.
     pub(super) skipped_stages: Vec<usize>,
+    /// The engine's fragment, if the source is a query that is scanned in place.
+    pub(super) scan: Option<Bytes>,
     /// The estimated size of the sources from which the rows are derived.
     bytes: u64,
     /// The highest count that the program has requested here or upstream.
@@ -33,8 +38,20 @@ pub(super) struct Partitions {
 /// Returns the partitions of each origin of the outline.
 pub(super) async fn partition(outline: &Outline, working_bytes: u64, context: &PlanContext) -> Result<Vec<Partitions>> {
     let mut all: Vec<Partitions> = Vec::new();
+    let mut scans = BTreeMap::new();
     for origin in &outline.origins {
         let partitions = match origin {
+            Origin::Source { spec: spec @ SourceSpec::Query(query), partitions: None } => {
+                // Two uses of a query share one snapshot.
+                let scan = match scans.entry(query.key()?) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(new) => new.insert(partition_scan(query, context).await?),
+                };
+                match scan {
+                    Some(scan) => scan.clone(),
+                    None => partition_source(spec, None, context).await?,
+                }
+            }
             Origin::Source { spec, partitions } => partition_source(spec, *partitions, context).await?,
             Origin::Shuffle { sides, partitioning } => {
                 let inputs: Vec<_> = origin.inputs().map(|stage| &all[outline.stages[*stage].origin]).collect();
@@ -64,6 +81,17 @@ pub(super) fn empty_parts(count: u64) -> Vec<SourcePart> {
     (0..count).map(|_| SourcePart { description: Bytes::new(), chunks: Vec::new(), bytes: 0 }).collect()
 }
 
+/// Returns `None` if the query's rows must be stored first.
+async fn partition_scan(query: &QuerySpec, context: &PlanContext) -> Result<Option<Partitions>> {
+    let Some((stage, traits)) = context.planning.plan_scan(query.source()?).await? else { return Ok(None) };
+    let bytes = traits.scanned_bytes;
+    let mut parts = empty_parts(stage.partitions.into());
+    for (part, chunks) in parts.iter_mut().zip(stage.chunks) {
+        part.chunks = chunks;
+    }
+    Ok(Some(Partitions { parts, scan: Some(stage.fragment), bytes, requested: 1, ..Default::default() }))
+}
+
 async fn partition_source(spec: &SourceSpec, requested: Option<u32>, context: &PlanContext) -> Result<Partitions> {
     let parts = spec.plan(context, requested).await?;
     let bytes = parts.iter().map(|part| part.bytes).fold(0, u64::saturating_add);
@@ -91,7 +119,7 @@ fn partition_shuffle(inputs: &[&Partitions], partitioning: Partitioning, working
             let small = (bytes / working_bytes.div_ceil(8)).min(SMALL_PARTITIONS_MAX);
             let count = bytes.div_ceil(working_bytes).max(small).max(requested.into()).min(PARTITIONS_MAX);
             let is_by_key = matches!(partitioning, Partitioning::ByKey);
-            Partitions { parts: empty_parts(count), skipped_stages: Vec::new(), bytes, requested, preferred, is_by_key }
+            Partitions { parts: empty_parts(count), bytes, requested, preferred, is_by_key, ..Partitions::default() }
         }
     }
 }

@@ -109,7 +109,7 @@ fn count_distinct<'a>(hashes: impl Iterator<Item = &'a i32>) -> usize {
 }
 
 /// Stops the partitions of a plan's scan after `rows` rows in total, before any filter.
-fn with_first_rows(plan: Arc<dyn ExecutionPlan>, rows: usize) -> DfResult<Arc<dyn ExecutionPlan>> {
+pub(super) fn with_first_rows(plan: Arc<dyn ExecutionPlan>, rows: usize) -> DfResult<Arc<dyn ExecutionPlan>> {
     let limited = plan.transform_up(|node| {
         if !node.children().is_empty() {
             return Ok(Transformed::no(node));

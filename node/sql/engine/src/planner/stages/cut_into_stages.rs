@@ -36,39 +36,12 @@ use crate::planner::rewrites::range_sort::has_ranges_in_order;
 /// A task merges at most this many producers, since it holds some rows of each in memory.
 const MERGE_WIDTH: usize = 32;
 
-/// Cuts a plan into stages, every producer before its consumer. An error says why the plan cannot be cut.
-///
-/// The answer is the last stage's partitions, concatenated. Individually sorted partitions are merged first, unless
-/// `is_in_order` says that they already follow each other.
-pub(crate) fn stages(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<StageDraft>, String> {
-    cut_plan(StageCutter::default(), plan, is_in_order)
-}
-
-/// Like [`stages`], and also cuts below each writer. So rows can be verified before any of them is stored.
-pub(crate) fn with_writers_apart(plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<StageDraft>, String> {
-    cut_plan(StageCutter { sets_writers_apart: true, ..StageCutter::default() }, plan, is_in_order)
-}
-
-fn cut_plan(
-    mut cutter: StageCutter,
-    plan: Arc<dyn ExecutionPlan>,
-    is_in_order: bool,
-) -> Result<Vec<StageDraft>, String> {
-    let mut root = cutter.cut(&plan)?;
-    if partitions(&root) > 1
-        && !is_in_order
-        && let Some(ordering) = root.output_ordering().cloned()
-    {
-        let properties = Arc::clone(root.properties());
-        root = cutter.gather(root, GatherOrder::Merge(ordering), None, &properties)?;
-    }
-    cutter.finish(root, None)?;
-    Ok(cutter.drafts)
-}
-
 #[derive(Default)]
-struct StageCutter {
-    sets_writers_apart: bool,
+pub(crate) struct StageCutter {
+    /// Whether it also cuts below each writer. So rows can be verified before any of them is stored.
+    pub sets_writers_apart: bool,
+    /// The joins in which a sample has shown that few rows match.
+    pub selective_joins: Vec<Arc<dyn ExecutionPlan>>,
     drafts: Vec<StageDraft>,
     ctes: BTreeMap<u64, CteBody>,
 }
@@ -81,6 +54,23 @@ enum CteBody {
 }
 
 impl StageCutter {
+    /// Cuts a plan into stages, every producer before its consumer. An error says why the plan cannot be cut.
+    ///
+    /// The answer is the last stage's partitions, concatenated. Individually sorted partitions are merged first, unless
+    /// `is_in_order` says that they already follow each other.
+    pub(crate) fn stages(mut self, plan: Arc<dyn ExecutionPlan>, is_in_order: bool) -> Result<Vec<StageDraft>, String> {
+        let mut root = self.cut(&plan)?;
+        if partitions(&root) > 1
+            && !is_in_order
+            && let Some(ordering) = root.output_ordering().cloned()
+        {
+            let properties = Arc::clone(root.properties());
+            root = self.gather(root, GatherOrder::Merge(ordering), None, &properties)?;
+        }
+        self.finish(root, None)?;
+        Ok(self.drafts)
+    }
+
     /// Cuts off the stages below `plan`, and returns the part that stays in the consumer's stage.
     fn cut(&mut self, plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>, String> {
         if let (Some(cte), [body, query]) = (plan.downcast_ref::<MaterializedCteExec>(), &plan.children()[..]) {
@@ -90,7 +80,8 @@ impl StageCutter {
         if let Some(scan) = plan.downcast_ref::<MaterializedCteScanExec>() {
             return self.read_cte(scan.id(), plan);
         }
-        let children = match SemiJoinReduction::of(plan) {
+        let is_selective = self.selective_joins.iter().any(|join| Arc::ptr_eq(join, plan));
+        let children = match SemiJoinReduction::possible(plan).filter(|it| it.is_expected_to_pay || is_selective) {
             Some(reduction) => self.cut_reduced(&reduction)?,
             None => plan.children().into_iter().map(|child| self.cut(child)).collect::<Result<_, _>>()?,
         };

@@ -171,6 +171,7 @@ pub(crate) fn stage_plan(
     }
 
     let mut traits = stage_traits::of_stage(draft.plan.as_ref());
+    traits.scanned_bytes = draft.scanned_bytes();
     // Several readers may read one input.
     traits.task_bytes_min = draft.balancing.as_ref().map_or(0, |it| it.task_bytes_min / it.inputs.len().max(1) as u64);
     let task_bytes_min = draft.balancing.as_ref().map_or(0, |it| it.task_bytes_min);

@@ -49,8 +49,7 @@ const PURE_OPERATORS: &[&str] = &[
 
 /// Whether the stages of a job scan enough, and have only pure operators.
 pub(crate) fn is_candidate(stages: &[StageDraft]) -> bool {
-    let reads = stages.iter().flat_map(|stage| stage.reads.iter().flatten());
-    let bytes = reads.map(|read| read.end.saturating_sub(read.start)).fold(0, u64::saturating_add);
+    let bytes = stages.iter().map(StageDraft::scanned_bytes).fold(0, u64::saturating_add);
     let is_pure =
         |stage: &StageDraft| matches!(stage.plan.exists(|node| Ok(!PURE_OPERATORS.contains(&node.name()))), Ok(false));
     bytes >= SCANNED_BYTES_MIN && stages.iter().all(is_pure)

@@ -36,17 +36,19 @@ const FEW: f64 = 0.1;
 const SOME: f64 = 0.4;
 
 /// The two sides of a reduced join. Each is a repartition by its keys.
-pub(super) struct SemiJoinReduction {
+pub(crate) struct SemiJoinReduction {
     /// The side that publishes its keys.
     pub source: Arc<dyn ExecutionPlan>,
     /// The side that is filtered by them.
     pub target: Arc<dyn ExecutionPlan>,
     pub is_source_left: bool,
+    /// By the estimates of both sides.
+    pub is_expected_to_pay: bool,
 }
 
 impl SemiJoinReduction {
-    /// Returns `None` if the node is not a shuffled join, or a filter is unlikely to pay.
-    pub(super) fn of(node: &Arc<dyn ExecutionPlan>) -> Option<Self> {
+    /// Returns `None` if the node is not a shuffled join, or neither side may filter the other.
+    pub(crate) fn possible(node: &Arc<dyn ExecutionPlan>) -> Option<Self> {
         let join = node.downcast_ref::<HashJoinExec>()?;
         if *join.partition_mode() != PartitionMode::Partitioned || join.null_aware {
             return None;
@@ -58,7 +60,7 @@ impl SemiJoinReduction {
         let ((source, by, small), (target, target_by, large)) =
             if is_source_left { (left, right) } else { (right, left) };
         let join_type = if is_source_left { *join.join_type() } else { join.join_type().swap() };
-        if !drops_unmatched_right(join_type) || !is_partitioned_by(target, &target_by) || !small.reduces(large) {
+        if !drops_unmatched_right(join_type) || !is_partitioned_by(target, &target_by) || !small.fits_a_filter() {
             return None;
         }
         let source = match is_partitioned_by(source, &by) {
@@ -69,7 +71,7 @@ impl SemiJoinReduction {
             }
             false => return None,
         };
-        Some(Self { source, target: Arc::clone(target), is_source_left })
+        Some(Self { source, target: Arc::clone(target), is_source_left, is_expected_to_pay: small.reduces(large) })
     }
 }
 
@@ -131,7 +133,11 @@ impl RowEstimate {
     /// Whether this side's keys probably filter out much of the other side, or are cheap to try.
     fn reduces(self, other: Self) -> bool {
         let times = if self.share <= SOME { 2.0 } else { 100.0 };
-        self.rows() * times < other.rows() && self.rows() * FEW < BUILT_KEYS_MAX as f64
+        self.rows() * times < other.rows()
+    }
+
+    fn fits_a_filter(self) -> bool {
+        self.rows() * FEW < BUILT_KEYS_MAX as f64
     }
 }
 

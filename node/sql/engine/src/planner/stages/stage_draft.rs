@@ -28,6 +28,10 @@ pub(crate) struct StageDraft {
 }
 
 impl StageDraft {
+    pub(crate) fn scanned_bytes(&self) -> u64 {
+        self.reads.iter().flatten().map(|read| read.end.saturating_sub(read.start)).fold(0, u64::saturating_add)
+    }
+
     /// Formats the stage's operators, one on each line.
     pub(crate) fn display(&self) -> String {
         let plan = datafusion::physical_plan::displayable(self.plan.as_ref()).indent(false);

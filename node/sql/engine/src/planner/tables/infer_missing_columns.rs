@@ -83,6 +83,7 @@ pub(crate) async fn search_json_tables(
             task_memory_bytes: shoal_types::Query::TASK_MEMORY_BYTES,
             refutable: None,
             has_displays: false,
+            selective_joins: Vec::new(),
         };
         let job = match context.job(count).await {
             Ok(planned) => planned.job,
