@@ -461,7 +461,7 @@ const MODULES: [(&str, &[&str]); 22] = [
 ];
 
 /// The parts of the module `jobs`. Each imports only from those before it.
-const JOB_PARTS: &str = "answer tables record exchange worker coordinator submission retention";
+const JOB_PARTS: &str = "answer engine_flow link_rates tables record exchange worker coordinator submission retention";
 
 /// The modules of the engine. Each imports only from those before it.
 const ENGINE_MODULES: &str = "config tpch postgres memory operators session python_calls relations front_end state \

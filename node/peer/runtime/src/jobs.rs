@@ -18,6 +18,7 @@
 
 pub(crate) mod answer;
 pub(crate) mod coordinator;
+mod engine_flow;
 pub(crate) mod exchange;
 mod link_rates;
 pub(crate) mod record;

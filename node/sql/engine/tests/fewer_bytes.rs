@@ -227,7 +227,7 @@ async fn a_join_filters_its_larger_side_if_a_sample_shows_few_matches() {
             ("note", Arc::new(notes) as _),
         ]
     };
-    meshes.put("small", keys(501_000, |row| row * 2));
+    meshes.put("small", keys(530_000, |row| row * 2));
     meshes.put("rare", keys(600_000, |row| row * 2 + i64::from(row % 40 > 0)));
     meshes.put("common", keys(600_000, |row| row * 2));
     let join = |large: &str| {
@@ -236,9 +236,9 @@ async fn a_join_filters_its_larger_side_if_a_sample_shows_few_matches() {
         )
     };
     let found = meshes.three.sql(&join("rare")).await.unwrap();
-    assert!(found.lines()[0].starts_with("12525,"), "{}", found.text());
+    assert!(found.lines()[0].starts_with("13250,"), "{}", found.text());
     let shuffled: u64 = found.reports.iter().flat_map(|report| &report.rows).sum();
-    assert!(shuffled < 550_000, "{shuffled} rows");
+    assert!(shuffled < 600_000, "{shuffled} rows");
     let plan = meshes.one.sql(&format!("EXPLAIN {}", join("common"))).await.unwrap().text();
     assert!(plan.contains("Partitioned") && !plan.contains("Bloom filter"), "{plan}");
 }

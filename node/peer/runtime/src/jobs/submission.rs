@@ -1,7 +1,7 @@
 //! Takes a job from a client: starts it, or finds the job that the same request has started before.
 
 mod actor_job;
-pub(crate) mod engine_requests;
+mod engine_requests;
 mod follower;
 pub(crate) mod lookup;
 pub(crate) mod query_source;

@@ -3,36 +3,23 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures::future::{Either, select};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
-use serde::{Deserialize, Serialize};
-use shoal_cluster::common::node::Node;
-use shoal_messages::{Capability, FlowHeader};
-use shoal_ports::{ByteStream, Flow, FlowReader, TableFile, TableSource};
+use shoal_ports::{ByteStream, Flow, TableFile, TableSource};
 use shoal_types::{
     Caller, Error, ErrorClass, JobOptions, JobWork, PeerId, Query, QuerySource, RemoteFile, Result, StagePlan,
-    StageTraits, TaskId, wire,
+    StageTraits, wire,
 };
 
-use super::query_source::no_engine;
-use crate::capabilities::KnownCapabilities;
 use crate::flow_messages;
+use crate::jobs::Jobs;
 use crate::jobs::answer::Answer;
+use crate::jobs::engine_flow::{EngineRequest, no_engine, request_from};
 use crate::jobs::tables::remote::RemoteFiles;
 use crate::jobs::worker::io::WorkerIo;
-use crate::jobs::{Jobs, LIVENESS_INTERVAL};
 
 /// The answer is sent in messages of this size, each a `Result<Option<Bytes>>`. `None` ends it.
 const PIECE_BYTES: usize = 4 << 20;
-
-#[derive(Clone, Serialize, Deserialize)]
-enum EngineRequest {
-    Rows { source: QuerySource, title: String, options: JobOptions },
-    Files { url: String },
-    PlanScan { source: QuerySource, caller: Caller },
-    Scan { task: TaskId, fragment: Bytes },
-}
 
 impl Jobs {
     /// Runs a statement as the owner of the mesh, and returns its rows as blocks. Dropping the future cancels it.
@@ -60,7 +47,7 @@ impl Jobs {
         wire::decode(&self.ask_engine(EngineRequest::PlanScan { source, caller }).await?)
     }
 
-    /// Answers [`FlowHeader::Engine`].
+    /// Answers [`FlowHeader::Engine`](shoal_messages::FlowHeader::Engine).
     pub(crate) async fn serve_engine_request(self: &Arc<Self>, Flow { mut writer, mut reader }: Flow) -> Result<()> {
         let request =
             self.timeout("a request to the engine", self.config.timing.chunk, flow_messages::receive(&mut reader));
@@ -157,50 +144,4 @@ impl Jobs {
         let traits = compute.stage_traits(&stage)?;
         Ok((traits.is_reusable && traits.is_streamable).then_some((stage, traits)))
     }
-}
-
-/// Has another peer run a scan for a task here. The partitions begin with different peers.
-pub(crate) async fn scan_at_engine(
-    capabilities: &KnownCapabilities,
-    node: &Arc<Node>,
-    task: TaskId,
-    fragment: Bytes,
-) -> Result<ByteStream> {
-    let request = EngineRequest::Scan { task, fragment };
-    let peers = Vec::from_iter(capabilities.peers_with(&Capability::engine()).into_keys());
-    let mut failure = no_engine();
-    for peer in peers.iter().cycle().skip(task.partition as usize).take(peers.len()) {
-        match request_from(node, *peer, &request).await {
-            Err(error) => failure = error,
-            blocks => return blocks,
-        }
-    }
-    Err(failure)
-}
-
-/// Sends a request to another peer, and returns the pieces of its answer. They fail when that peer is lost.
-async fn request_from(node: &Arc<Node>, peer: PeerId, request: &EngineRequest) -> Result<ByteStream> {
-    let open = node.ports.transport.open(peer, FlowHeader::Engine.encode()?);
-    let mut flow = node.timeout("reaching the engine", node.config.timing.call, open).await?;
-    flow_messages::send(&mut flow.writer, request).await?;
-    let next = move |(mut flow, node): (Flow, Arc<Node>)| async move {
-        let Some(piece) = receive_piece(&node, peer, &mut flow.reader).await? else {
-            // The answer is whole, whatever becomes of the flow.
-            drop(flow.writer.finish().await);
-            return Ok(None);
-        };
-        Ok(Some((piece, (flow, node))))
-    };
-    Ok(stream::try_unfold((flow, node.clone()), next).boxed())
-}
-
-async fn receive_piece(node: &Node, peer: PeerId, reader: &mut Box<dyn FlowReader>) -> Result<Option<Bytes>> {
-    let lost = |why: &str| Error::Unreachable { peer, why: why.into() };
-    let mut piece = pin!(flow_messages::receive::<Result<Option<Bytes>>>(reader));
-    while node.is_live(peer) {
-        if let Either::Left((piece, _)) = select(&mut piece, node.ports.clock.sleep(LIVENESS_INTERVAL)).await {
-            return piece?.ok_or_else(|| lost("it ended its answer early"))?;
-        }
-    }
-    Err(lost("it has stopped answering"))
 }

@@ -13,6 +13,7 @@ use shoal_types::{
 };
 
 use crate::jobs::Jobs;
+use crate::jobs::engine_flow::no_engine;
 use crate::jobs::submission::Admission;
 use crate::jobs::tables::PlannedJob;
 
@@ -35,13 +36,6 @@ const PAGE: u32 = 1_000;
 /// Returns the folder for the rows of a job's query sources. It is emptied after the job's end.
 pub fn query_rows_folder(job: JobId) -> String {
     format!("{FOLDER}{job}/")
-}
-
-pub(super) fn no_engine() -> Error {
-    Error::invalid(
-        "SQL, tables and URLs need the query engine, and no live peer of this release has it",
-        "add a peer of the same release with: shoal up --invite",
-    )
 }
 
 impl Jobs {

@@ -14,7 +14,7 @@ use shoal_types::{
     ProgramOutput, ProgramReport, RemoteFile, Result, ResultKey, TaskId, is_remote_url,
 };
 
-use crate::jobs::submission::engine_requests::scan_at_engine;
+use crate::jobs::engine_flow::scan_at_engine;
 use crate::jobs::tables::remote::RemoteFiles;
 use crate::jobs::worker::TaskRunner;
 use crate::jobs::worker::waiting_reads::WaitingReads;
