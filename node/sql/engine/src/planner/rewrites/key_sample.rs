@@ -33,7 +33,7 @@ const PARTITION_BYTES_PER_ROW: u64 = 64;
 const TABLE_ROWS_MIN: usize = 40_000;
 
 /// The files that a query reads of it must fill this share of a partition.
-const PARTITION_SHARE: u64 = 4;
+pub(super) const PARTITION_SHARE: u64 = 4;
 
 /// A sample is divided into this many runs of adjacent rows.
 const RUNS: usize = 64;

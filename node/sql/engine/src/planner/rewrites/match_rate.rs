@@ -22,7 +22,7 @@ use shoal_arrow::walk::Walk;
 use shoal_optimizer::key_hash;
 
 use super::broadcast_small_sides::scanned_bytes;
-use super::key_sample::with_first_rows;
+use super::key_sample::{PARTITION_SHARE, with_first_rows};
 use crate::planner::context::PlanningContext;
 use crate::planner::fallback::Fallback;
 use crate::planner::stages::balancing::draws_random_values;
@@ -47,7 +47,7 @@ pub(crate) async fn selective_joins(context: &PlanningContext<'_>, plan: &Plan) 
     while let Some(node) = open.pop() {
         open.extend(node.children());
         if let Some(reduction) = SemiJoinReduction::possible(node).filter(|it| !it.is_expected_to_pay)
-            && scanned_bytes(&reduction.target) >= context.planner.config.scan_bytes_target
+            && scanned_bytes(&reduction.target) >= context.planner.config.scan_bytes_target / PARTITION_SHARE
             && has_few_matches(context, &reduction).await?
         {
             selective.push(Arc::clone(node));
