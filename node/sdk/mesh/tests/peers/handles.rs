@@ -121,10 +121,12 @@ async fn chunks_go_with_the_last_handle_or_the_program_unless_an_object_shares_t
     let dir = tempfile::tempdir().unwrap();
     let mesh = start_in(dir.path()).await;
     let copied = mesh.broadcast(&"a".repeat(300_000)).await.unwrap();
+    // A peer that is alone defers its writes.
+    wait_until("the value is written", async || chunk_files(dir.path()).len() == 1).await;
     mesh.put("copies/chunk", &chunk_files(dir.path())[0]).await.unwrap();
     let dropped = mesh.cache_values(["b".repeat(9_000)]).await.unwrap();
     let kept = mesh.cache_values(["c".repeat(9_000)]).await.unwrap();
-    assert_eq!(chunk_files(dir.path()).len(), 3);
+    wait_until("the datasets are written", async || chunk_files(dir.path()).len() == 3).await;
     drop((copied, dropped));
     wait_until("a chunk is deleted", async || chunk_files(dir.path()).len() == 2).await;
     assert_eq!(mesh.run(BYTES, kept.clone()).await.unwrap(), [9_000]);
